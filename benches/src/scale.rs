@@ -17,7 +17,7 @@ use wavetank::{
         plots::{ConvergenceFormula, LabelledAxis, Line, Lines},
         units::brief,
     },
-    sim_core::{cluster::Simulation, outcome::Unit, views::Views, watch::NoWatch},
+    sim_core::{cluster::Simulation, outcome::Unit, views::Views},
 };
 use wavetank_benches::{
     floor::Floor,
@@ -103,11 +103,11 @@ fn measure_size(nodes: u32) -> Value {
     let per_node = (memory()[0] - before) / u64::from(nodes);
     drop(cluster);
 
-    let mut sim = Simulation::new(&plan, SEED, NoWatch);
+    let mut sim = Simulation::new(&plan, SEED);
     sim.advance(Time(SECOND));
     sim.update_metadata(Slot(nodes / 2), 8);
     sim.advance(Time((1 + SPREAD_SECONDS) * SECOND));
-    let (outcome, _) = sim.finish();
+    let outcome = sim.finish();
     let curve = outcome.curves.iter().find(|c| c.curve == "dissemination");
     let time =
         |metric: &str| outcome.samples.iter().find(|s| s.metric == metric).and_then(|s| s.value);
@@ -128,7 +128,7 @@ fn measure_size(nodes: u32) -> Value {
 fn measure_failures(nodes: u32) -> Value {
     let victims = 50;
     let plan = simulator::plan(nodes);
-    let mut sim = Simulation::new(&plan, SEED, NoWatch);
+    let mut sim = Simulation::new(&plan, SEED);
     sim.advance(Time(2 * SECOND));
     let before = memory()[0];
     for slot in 0..victims {

@@ -3,7 +3,7 @@
 
 use wavetank_protocol::time::SECOND;
 use wavetank_scenarios::{Overrides, Source, load};
-use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, watch::NoWatch};
+use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan};
 
 use crate::measure::Subject;
 
@@ -27,7 +27,7 @@ fn plan_of(preset: &str, nodes: u32) -> Plan {
 
 /// A cluster simulated by Wavetank.
 pub struct Wavetank<'p> {
-    sim: Simulation<'p, NoWatch>,
+    sim: Simulation<'p>,
     /// Number of nodes killed so far.
     killed: u32,
     /// The node whose metadata changed last.
@@ -37,7 +37,7 @@ pub struct Wavetank<'p> {
 impl<'p> Wavetank<'p> {
     /// Creates a converged cluster at time 0.
     pub fn new(plan: &'p Plan, seed: u64) -> Self {
-        Self { sim: Simulation::new(plan, seed, NoWatch), killed: 0, updated: Slot(0) }
+        Self { sim: Simulation::new(plan, seed), killed: 0, updated: Slot(0) }
     }
 }
 

@@ -2,16 +2,12 @@
 
 use std::hint::black_box;
 
-use wavetank_protocol::{
-    message::Packet,
-    rng::{Rng as _, RngKeys},
-};
+use wavetank_protocol::rng::{Rng as _, RngKeys};
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{
-    Slot,
     cluster::Simulation,
     plan::Plan,
-    watch::{EventContext, NoWatch, Transit, Watch},
+    watch::{self, Detail, EventContext, Watch},
 };
 
 use crate::measure::{medians, timed};
@@ -66,7 +62,7 @@ pub fn measure(case: &Case, seed: u64, repetitions: usize) -> Vec<f64> {
         "version: 1\nname: bench\nduration: {SECONDS}s\ncluster: {{preset: memberlist-lan, nodes: {nodes}}}\n{faults}\n"
     );
     let plan = load(Source::new("bench", &text), &Overrides::default()).expect("it is valid").plan;
-    let (_, sent) = Simulation::run(&plan, seed, Sent::default());
+    let (_, sent) = Simulation::run_watched(&plan, seed, Sent::default());
     medians(2, repetitions, |which| {
         let wall = timed(|| {
             if which == 0 {
@@ -80,7 +76,7 @@ pub fn measure(case: &Case, seed: u64, repetitions: usize) -> Vec<f64> {
 }
 
 fn run(plan: &Plan, seed: u64) -> String {
-    Simulation::run(plan, seed, NoWatch).0.digest
+    Simulation::run(plan, seed).digest
 }
 
 /// Counts sent packets and the messages in them.
@@ -91,9 +87,12 @@ struct Sent {
 }
 
 impl Watch for Sent {
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn sent(&mut self, _: EventContext<'_>, _: Slot, packet: &Packet<'_>, _: Transit) {
+    fn event(&mut self, _: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Sent { packet, .. } = event else { return };
         self.packets += 1;
         self.messages += packet.messages.len() as u64;
     }

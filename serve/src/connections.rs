@@ -79,12 +79,12 @@ impl Server<'_> {
             (self.cluster.real_address(to), self.encode(from, Direction::Request, message));
         let stream = peer.and_then(|peer| TcpStream::connect(peer).ok());
         let (Some(stream), Some(peer), Some(request)) = (stream, peer, request) else {
-            return self.cluster.sim.reply_from_real(dial, Err(StreamError::Refused));
+            return self.cluster.sim.lan_mut().reply_from_real(dial, Err(StreamError::Refused));
         };
         self.open(
             stream,
             (from, peer),
-            Phase::Dialing(self.cluster.sim.slot_at(to), dial),
+            Phase::Dialing(self.cluster.sim.lan().slot_at(to), dial),
             request,
         );
     }
@@ -97,7 +97,7 @@ impl Server<'_> {
             return message.into_iter().for_each(|m| codec::release(&mut self.cluster.tables(), m));
         };
         let reply = message.and_then(|message| self.encode(local, Direction::Reply, message));
-        self.cluster.sim.close_from_real((slot, id));
+        self.cluster.sim.lan_mut().close_from_real((slot, id));
         self.start_reply(id, Some(slot), reply);
     }
 
@@ -122,7 +122,7 @@ impl Server<'_> {
             Ok(len) if is_writing => {
                 *written += len;
                 if let Phase::Replying(Some(slot)) | Phase::Dialing(slot, _) = phase {
-                    self.cluster.sim.watcher().count_received(slot, len);
+                    self.cluster.observer.borrow_mut().count_received(slot, len);
                 }
             }
             Ok(len) => match connection.receiver.push(&self.buffer[..len]) {
@@ -160,8 +160,8 @@ impl Server<'_> {
         }
         self.last_connection = self.last_connection % MAX_ID + 1;
         let (id, sim) = (self.last_connection, &self.cluster.sim);
-        let deadline =
-            Instant::now() + Duration::from_nanos(sim.config(sim.slot_at(local)).tcp_timeout);
+        let deadline = Instant::now()
+            + Duration::from_nanos(sim.lan().config(sim.lan().slot_at(local)).tcp_timeout);
         // If this fails, the connection times out.
         let interest = Interest::READABLE | Interest::WRITABLE;
         let _ = self.cluster.sockets.poll.registry().register(
@@ -177,8 +177,10 @@ impl Server<'_> {
     /// Closes a connection, and tells the simulation if it is waiting for the result.
     fn close(&mut self, id: u32, why: StreamError) {
         match self.connections.remove(&id).map(|connection| connection.phase) {
-            Some(Phase::Waiting(slot)) => self.cluster.sim.close_from_real((slot, id)),
-            Some(Phase::Dialing(_, dial)) => self.cluster.sim.reply_from_real(dial, Err(why)),
+            Some(Phase::Waiting(slot)) => self.cluster.sim.lan_mut().close_from_real((slot, id)),
+            Some(Phase::Dialing(_, dial)) => {
+                self.cluster.sim.lan_mut().reply_from_real(dial, Err(why))
+            }
             Some(Phase::Receiving | Phase::Replying(_)) | None => {}
         }
     }
@@ -241,7 +243,7 @@ impl Server<'_> {
         if let Phase::Dialing(slot, dial) = phase {
             cluster.record_stream(slot, to, &senders, len);
             self.connections.remove(&id);
-            return cluster.sim.reply_from_real(dial, Ok((message, len as u64)));
+            return cluster.sim.lan_mut().reply_from_real(dial, Ok((message, len as u64)));
         }
         // The reply would spread simulated members to the outsider's cluster.
         let sender = cluster.stream_sender(&senders, peer, to).filter(|_| !cluster.saw_outsider);
@@ -252,6 +254,6 @@ impl Server<'_> {
         connection.phase = Phase::Waiting(slot);
         self.started.get_or_insert_with(Instant::now);
         cluster.record_stream(slot, to, &senders, len);
-        cluster.sim.request_from_real((slot, id), to, message, len as u64);
+        cluster.sim.lan_mut().request_from_real((slot, id), to, message, len as u64);
     }
 }

@@ -1,8 +1,10 @@
 //! Maps names and socket addresses to the simulation's IDs, and decides which real agents may join.
 
 use std::{
+    cell::RefCell,
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
+    rc::Rc,
 };
 
 use wavetank_protocol::{
@@ -29,7 +31,9 @@ const MAX_WARNINGS: usize = 50;
 /// The simulation, with the names and addresses that connect it to the real network.
 #[derive(Debug)]
 pub(crate) struct Cluster<'p> {
-    pub sim: Simulation<'p, Observer>,
+    pub sim: Simulation<'p>,
+    /// The simulation's watcher.
+    pub observer: Rc<RefCell<Observer>>,
     pub sockets: Sockets,
     pub allow: Vec<IpNet>,
     /// Whether a decoded message named a member outside the allowed networks. The owner resets it.
@@ -73,7 +77,8 @@ impl Local {
 impl<'p> Cluster<'p> {
     pub fn new(
         plan: &Plan,
-        sim: Simulation<'p, Observer>,
+        sim: Simulation<'p>,
+        observer: Rc<RefCell<Observer>>,
         sockets: Sockets,
         allow: Vec<IpNet>,
     ) -> Self {
@@ -83,6 +88,7 @@ impl<'p> Cluster<'p> {
         vacant.reverse();
         Self {
             sim,
+            observer,
             sockets,
             allow,
             saw_outsider: false,
@@ -103,7 +109,7 @@ impl<'p> Cluster<'p> {
     /// Reports a warning, unless it was reported before.
     pub fn warn(&mut self, text: String) {
         if self.warnings.len() < MAX_WARNINGS && self.warnings.insert(text.clone()) {
-            self.sim.watcher().notices.push(Notice::Warning(text));
+            self.observer.borrow_mut().notices.push(Notice::Warning(text));
         }
     }
 
@@ -118,8 +124,8 @@ impl<'p> Cluster<'p> {
 
     /// Returns the simulated node that has, or last had, an address.
     pub fn local(&self, address: AddressId) -> Local {
-        let slot = self.sim.slot_at(address);
-        Local(self.sim.config(slot).clone(), self.sim.host(slot).member(), address)
+        let slot = self.sim.lan().slot_at(address);
+        Local(self.sim.lan().config(slot).clone(), self.sim.lan().host(slot).member(), address)
     }
 
     /// Returns the socket address of a real agent. Only allowed addresses have an ID.
@@ -148,15 +154,15 @@ impl<'p> Cluster<'p> {
         peer: SocketAddr,
         to: AddressId,
     ) -> Option<Slot> {
-        let slots = members.iter().map(|&member| self.sim.slot_of(member));
+        let slots = members.iter().map(|&member| self.sim.lan().slot_of(member));
         let slots: Vec<Slot> = slots.filter(|slot| self.agents.contains_key(slot)).collect();
-        let to = self.sim.slot_at(to);
+        let to = self.sim.lan().slot_at(to);
         let sender = *slots.iter().min_by_key(|&&slot| {
             // Connections on loopback come from 127.0.0.1, whichever address the agent has.
             let is_peer =
                 |address: &SocketAddr| address.ip() == peer.ip() && !peer.ip().is_loopback();
             let has_peer_ip = self.agents[&slot].keys().any(is_peer);
-            (self.newcomer != Some(slot), !has_peer_ip, self.sim.can_stream(slot, to))
+            (self.newcomer != Some(slot), !has_peer_ip, self.sim.lan().can_stream(slot, to))
         })?;
         // An agent that returns takes its addresses back from agents that used them meanwhile.
         if slots.len() == 1 {
@@ -167,11 +173,11 @@ impl<'p> Cluster<'p> {
 
     /// Records a TCP message of `len` bytes from an agent to `to`, which names `alive` members.
     pub fn record_stream(&mut self, slot: Slot, to: AddressId, alive: &[MemberId], len: usize) {
-        let sim = &mut self.sim;
-        sim.watcher().count_sent(slot, len);
+        let sim = self.sim.lan();
+        self.observer.borrow_mut().count_sent(slot, len);
         if alive.contains(&sim.host(slot).member()) && sim.can_stream(slot, sim.slot_at(to)) {
             let now = sim.now();
-            sim.watcher().record_announcement(slot, now);
+            self.observer.borrow_mut().record_announcement(slot, now);
         }
     }
 
@@ -182,16 +188,16 @@ impl<'p> Cluster<'p> {
             return Some(id);
         }
         let id = match addresses.len() {
-            0 => self.sim.host(slot).address,
+            0 => self.sim.lan().host(slot).address,
             MAX_ADDRESSES => return None,
-            _ => self.sim.add_real_address(slot),
+            _ => self.sim.lan_mut().add_real_address(slot),
         };
         addresses.insert(address, id);
         self.real_ids.insert(address, id);
         self.real_addresses.insert(id, address);
         self.newcomer = Some(slot);
-        let (member, now) = (self.sim.host(slot).member(), self.sim.now());
-        self.sim.watcher().add_address(now, (slot, member), address);
+        let (member, now) = (self.sim.lan().host(slot).member(), self.sim.now());
+        self.observer.borrow_mut().add_address(now, (slot, member), address);
         Some(id)
     }
 
@@ -207,7 +213,7 @@ impl<'p> Cluster<'p> {
             return Err("its address is neither loopback nor in an `--allow` network");
         }
         // Both sides would refuse the merge (`state.go: verifyProtocol`).
-        let has_serf = self.sim.config(Slot(0)).serf.is_some();
+        let has_serf = self.sim.lan().config(Slot(0)).serf.is_some();
         match announced.versions.get(5) {
             Some(1..) if !has_serf => {
                 return Err("it needs a Serf cluster; use `--preset serf-lan` or `consul-lan`");
@@ -218,12 +224,12 @@ impl<'p> Cluster<'p> {
             _ => consul::check_agent(name, &announced.meta, self.datacenter.as_deref())?,
         }
         let member = self.member(name).or_else(|| {
-            let member = self.sim.name_real(self.vacant.pop()?, name);
+            let member = self.sim.lan_mut().name_real(self.vacant.pop()?, name);
             self.names.insert(name.to_owned(), member);
             Some(member)
         });
         let member = member.ok_or("`cluster.real_agents` has no place for it")?;
-        let slot = self.sim.slot_of(member);
+        let slot = self.sim.lan().slot_of(member);
         if slot < self.first_real {
             return Err("a simulated node has the same name");
         }
@@ -233,15 +239,16 @@ impl<'p> Cluster<'p> {
 
 impl Directory for Cluster<'_> {
     fn tables(&mut self) -> Tables<'_> {
-        self.sim.tables()
+        self.sim.lan_mut().tables()
     }
 
     fn member(&mut self, name: &str) -> Option<MemberId> {
         // Restarts can add names at any time. The names of vacant slots are placeholders.
-        while self.indexed_names < self.sim.tables().interner.member_count() {
+        while self.indexed_names < self.sim.lan_mut().tables().interner.member_count() {
             let member = MemberId(self.indexed_names);
-            if !self.vacant.contains(&self.sim.slot_of(member)) {
-                self.names.insert(self.sim.tables().interner.name(member).to_owned(), member);
+            if !self.vacant.contains(&self.sim.lan().slot_of(member)) {
+                self.names
+                    .insert(self.sim.lan_mut().tables().interner.name(member).to_owned(), member);
             }
             self.indexed_names += 1;
         }
@@ -259,8 +266,9 @@ impl Directory for Cluster<'_> {
         announced: &Announcement,
     ) -> Option<(MemberId, AddressId)> {
         if self.sockets.is_simulated(address) {
-            let member =
-                self.member(name).filter(|&member| self.sim.slot_of(member) < self.first_real);
+            let member = self
+                .member(name)
+                .filter(|&member| self.sim.lan().slot_of(member) < self.first_real);
             return member.zip(self.sockets.id_of(address));
         }
         let result = self.admit_agent(name, address, announced);
@@ -272,7 +280,7 @@ impl Directory for Cluster<'_> {
     }
 
     fn socket_address(&mut self, id: AddressId) -> Option<SocketAddr> {
-        if self.sim.slot_at(id) >= self.first_real {
+        if self.sim.lan().slot_at(id) >= self.first_real {
             return self.real_address(id);
         }
         let result = self.sockets.address(id);

@@ -10,7 +10,7 @@ use wavetank_protocol::{
 use wavetank_sim_core::{
     Slot,
     outcome::{BelievedStatus, Counter, Gauge, Outcome, RealAgent, RealSuspicion, Sample},
-    watch::{EventContext, Watch},
+    watch::{self, EventContext, Watch},
 };
 
 use crate::Notice;
@@ -185,7 +185,23 @@ impl Observer {
 }
 
 impl Watch for Observer {
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let text = match event {
+            watch::Event::Swim(event) => return self.on_swim(context, event),
+            watch::Event::Script { entry, action, slots } => match slots.len() {
+                0 => format!("{entry}: {action}"),
+                1 => format!("{entry}: {action} (1 node)"),
+                nodes => format!("{entry}: {action} ({nodes} nodes)"),
+            },
+            watch::Event::ScriptEnded { entry } => format!("{entry} ended"),
+            _ => return,
+        };
+        self.notices.push(Notice::Event(context.now.since_start(), text));
+    }
+}
+
+impl Observer {
+    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         let Event::BeliefChanged { member, old, new, .. } = *event else { return };
         let Some(&slot) = self.slots.get(&member) else { return };
         let Some(agent) = self.agents.get_mut(&slot) else { return };
@@ -201,15 +217,5 @@ impl Watch for Observer {
             let change = self.change(slot, now, (new.incarnation, new.status));
             self.notices.extend(change.map(|text| Notice::Event(now, text)));
         }
-    }
-
-    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
-        let text = match (verb, slots.len()) {
-            ("end", _) => format!("{entry} ended"),
-            (_, 0) => format!("{entry}: {verb}"),
-            (_, 1) => format!("{entry}: {verb} (1 node)"),
-            (_, nodes) => format!("{entry}: {verb} ({nodes} nodes)"),
-        };
-        self.notices.push(Notice::Event(now.since_start(), text));
     }
 }

@@ -1,9 +1,11 @@
 //! The event loop, which keeps the simulation in step with the clock and moves UDP packets.
 
 use std::{
+    cell::RefCell,
     collections::{BTreeMap, BTreeSet},
     io::ErrorKind,
     net::SocketAddr,
+    rc::Rc,
     time::{Duration, Instant},
 };
 
@@ -18,7 +20,7 @@ use wavetank_protocol::{
     wire::Malformed,
 };
 use wavetank_sim_core::{
-    cluster::{MemoryLimit, Simulation},
+    cluster::{MemoryLimit, Setup, Simulation},
     outcome::{Gauge, Outcome},
     plan::Plan,
     pool::RealOutput,
@@ -103,11 +105,13 @@ impl<'p> Server<'p> {
             })?;
         }
         let tags = if consul_clients { consul::client_tags(plan) } else { Vec::new() };
-        let mut sim = Simulation::with_tags(plan, plan.seed, Observer::default(), tags);
+        let observer = Rc::new(RefCell::new(Observer::default()));
+        let setup = Setup { watch: Some(Box::new(Rc::clone(&observer))), tags, ..Setup::default() };
+        let mut sim = Simulation::with(plan, plan.seed, setup);
         // Audits assume that all members are simulated.
-        sim.set_audits(false);
-        sim.tables().coordinates.prefault();
-        let mut cluster = Cluster::new(plan, sim, sockets, allow);
+        sim.lan_mut().set_audits(false);
+        sim.lan_mut().tables().coordinates.prefault();
+        let mut cluster = Cluster::new(plan, sim, observer, sockets, allow);
         cluster.datacenter = consul::datacenter(plan).filter(|_| consul_clients);
         Ok(Self {
             plan,
@@ -132,21 +136,21 @@ impl<'p> Server<'p> {
 
     /// Ends the run early if it exceeds a memory limit.
     pub fn limit_memory(&mut self, limit: MemoryLimit) {
-        self.cluster.sim.limit_memory(limit);
+        self.cluster.sim.lan_mut().limit_memory(limit);
     }
 
     /// Returns the current status.
     pub fn status(&mut self) -> Status {
-        let sim = &mut self.cluster.sim;
-        let (real, bytes_in, bytes_out) = sim.watcher().totals();
+        let sim = &self.cluster.sim;
+        let (real, bytes_in, bytes_out) = self.cluster.observer.borrow().totals();
         let time = self.started.map(|_| sim.now().since_start());
         let lag = std::mem::take(&mut self.unreported_lag);
-        Status { time, simulated: sim.queued().1, real, bytes_in, bytes_out, lag }
+        Status { time, simulated: sim.lan().queued().1, real, bytes_in, bytes_out, lag }
     }
 
     /// Returns the notices since the last call.
     pub fn take_notices(&mut self) -> Vec<Notice> {
-        std::mem::take(&mut self.cluster.sim.watcher().notices)
+        std::mem::take(&mut self.cluster.observer.borrow_mut().notices)
     }
 
     /// Waits up to 50ms for traffic or for the next simulated event, and handles both. Returns
@@ -156,7 +160,7 @@ impl<'p> Server<'p> {
     ///
     /// Fails if the operating system cannot poll the sockets.
     pub fn step(&mut self) -> Result<bool, Error> {
-        let next_event = self.cluster.sim.next_event_time().since_start();
+        let next_event = self.cluster.sim.lan().next_event_time().since_start();
         let wait = self.clock().map_or(MAX_WAIT, |clock| next_event.saturating_sub(clock));
         let wait = Duration::from_nanos(if self.ready.is_empty() { wait.min(MAX_WAIT) } else { 0 });
         match self.cluster.sockets.poll.poll(&mut self.events, Some(wait)) {
@@ -184,10 +188,10 @@ impl<'p> Server<'p> {
         let mut sim = self.cluster.sim;
         let end = sim.now().since_start();
         if let Some(why) = early_end.filter(|_| end < self.plan.duration) {
-            sim.record_early_end(why.to_owned());
+            sim.lan_mut().record_early_end(why.to_owned());
         }
-        let (mut outcome, observer) = sim.finish();
-        observer.finish(end, &mut outcome);
+        let mut outcome = sim.finish();
+        self.cluster.observer.take().finish(end, &mut outcome);
         self.lags.add(self.recent_lag.1 as f64);
         outcome.gauges.push(self.lags);
         outcome
@@ -203,10 +207,11 @@ impl<'p> Server<'p> {
     fn advance(&mut self) -> bool {
         let Some(clock) = self.clock() else { return true };
         let sim = &mut self.cluster.sim;
-        let (from, next_event) = (sim.now().since_start(), sim.next_event_time().since_start());
+        let (from, next_event) =
+            (sim.now().since_start(), sim.lan().next_event_time().since_start());
         let until = clock.min(from + MAX_ADVANCE).min(self.plan.duration);
         sim.advance(Time(until));
-        while let Some(output) = self.cluster.sim.next_real_output() {
+        while let Some(output) = self.cluster.sim.lan_mut().next_real_output() {
             match output {
                 RealOutput::Packet { from, to, header, messages } => {
                     self.send_packet(from, to, &Packet { messages: &messages, ..header });
@@ -220,10 +225,10 @@ impl<'p> Server<'p> {
         // The first event of this step has waited longest.
         self.record_lag(self.clock().unwrap_or(clock), next_event.clamp(from, until));
         let sim = &mut self.cluster.sim;
-        if sim.exceeds_memory() {
-            sim.record_early_end("memory limit exceeded".to_owned());
+        if sim.lan_mut().exceeds_memory() {
+            sim.lan_mut().record_early_end("memory limit exceeded".to_owned());
         }
-        until < self.plan.duration && !sim.exceeds_memory()
+        until < self.plan.duration && !sim.lan_mut().exceeds_memory()
     }
 
     fn record_lag(&mut self, clock: Nanos, simulated: Nanos) {
@@ -238,13 +243,13 @@ impl<'p> Server<'p> {
 
     fn send_packet(&mut self, from: AddressId, to: AddressId, packet: &Packet<'_>) {
         let cluster = &mut self.cluster;
-        let (local, slot) = (cluster.local(from), cluster.sim.slot_at(to));
+        let (local, slot) = (cluster.local(from), cluster.sim.lan().slot_at(to));
         let Some(to) = cluster.socket_address(from).and(cluster.real_address(to)) else { return };
         for bytes in self.codec.encode_packet(cluster, local.node(), packet) {
             // As on any network, a packet that cannot be sent is lost.
             let sent =
                 cluster.sockets.get(from).and_then(|bound| bound.udp.send_to(&bytes, to).ok());
-            cluster.sim.watcher().count_received(slot, sent.unwrap_or(0));
+            cluster.observer.borrow_mut().count_received(slot, sent.unwrap_or(0));
         }
     }
 
@@ -266,11 +271,11 @@ impl<'p> Server<'p> {
             // The packet itself may have introduced its sender.
             Ok(decoded) => {
                 let Some(sender) = cluster.packet_sender(from) else { return true };
-                let slot = cluster.sim.slot_at(sender);
-                cluster.sim.watcher().count_sent(slot, len);
+                let slot = cluster.sim.lan().slot_at(sender);
+                cluster.observer.borrow_mut().count_sent(slot, len);
                 decoded
                     .packets()
-                    .for_each(|packet| cluster.sim.send_from_real(sender, to, &packet));
+                    .for_each(|packet| cluster.sim.lan_mut().send_from_real(sender, to, &packet));
             }
             Err(error) => self.warn_unreadable(from, error),
         }

@@ -1,6 +1,9 @@
 //! Watchers, which receive every effect of a run as it happens. They are used for traces and tests.
 //!
-//! A run without a watcher has no overhead from this mechanism.
+//! The simulation holds its watcher as a trait object, so that the engine is compiled only once. A run
+//! without a watcher pays one predictable branch per hook.
+
+use std::{cell::RefCell, fmt, rc::Rc};
 
 use wavetank_protocol::{
     Config, Nanos, Time, app,
@@ -10,7 +13,7 @@ use wavetank_protocol::{
     serf::{
         self, coordinate::Coordinate, event::QueueName, lamport::LTime, payloads::PayloadTable,
     },
-    swim::{Event, Node, Source, StreamKind},
+    swim::{self, Source, StreamKind},
 };
 
 use crate::{
@@ -19,12 +22,170 @@ use crate::{
     plan::EntryIndex,
 };
 
+/// Receives the events of a run as they happen.
+pub trait Watch {
+    /// Returns which events the watcher needs. The simulation calls this once.
+    fn detail(&self) -> Detail {
+        Detail::Events
+    }
+
+    /// Handles an event.
+    fn event(&mut self, context: EventContext<'_>, event: Event<'_>);
+}
+
+impl<W: Watch + ?Sized> Watch for &mut W {
+    fn detail(&self) -> Detail {
+        (**self).detail()
+    }
+
+    fn event(&mut self, context: EventContext<'_>, event: Event<'_>) {
+        (**self).event(context, event);
+    }
+}
+
+/// Lets the owner use a watcher between calls to the simulation.
+impl<W: Watch> Watch for Rc<RefCell<W>> {
+    fn detail(&self) -> Detail {
+        self.borrow().detail()
+    }
+
+    fn event(&mut self, context: EventContext<'_>, event: Event<'_>) {
+        self.borrow_mut().event(context, event);
+    }
+}
+
+/// Which events a watcher receives. Each level includes the previous ones and makes the run slower.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Detail {
+    /// No events.
+    #[default]
+    None,
+    /// The events of nodes, processes and the timeline.
+    Events,
+    /// Also the events of programs, and the messages and alerts that applications start.
+    Messages,
+    /// Also packets, TCP connections, timers, reachability, and Serf's queues, clocks and coordinates.
+    Packets,
+}
+
+/// An event in a run. It happens at [`EventContext::slot`] unless it concerns the whole cluster.
+#[derive(Clone, Copy, Debug)]
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum Event<'a> {
+    /// A UDP packet was sent to a slot.
+    Sent { to: Slot, packet: &'a Packet<'a>, transit: Transit },
+    /// A UDP packet from a slot reached the process.
+    Delivered { from: Slot, packet: &'a Packet<'a> },
+    /// A UDP packet to a slot was lost. `why` is `None` if no process was listening.
+    Lost { to: Slot, packet: &'a Packet<'a>, why: Option<DropReason> },
+    /// The process's own host refused to send a UDP packet.
+    Refused { to: AddressId, packet: &'a Packet<'a> },
+    /// The process accepted a TCP connection. `stream` identifies the connection at this process,
+    /// and `token` identifies it at the dialer.
+    Accepted { stream: u32, from: AddressId, token: u32 },
+    /// A step on a TCP connection to another slot.
+    Stream { to: Slot, step: StreamStep },
+    /// The process cannot read a message that it received.
+    Unreadable { from: Source, why: RejectReason },
+    /// The memberlist node emitted an event.
+    Swim(&'a swim::Event),
+    /// Activity in the node's Serf delegate.
+    Serf(SerfStep<'a>),
+    /// Activity in the node's non-Serf application. Alerts are reported at the first node.
+    App(AppStep<'a>),
+    /// A program, such as a server, emitted an event.
+    Program(&'a Record),
+    /// The node's deadline expired.
+    Woke,
+    /// The length of memberlist's broadcast queue changed.
+    Queue(u32),
+    /// A process with this member ID started or stopped.
+    Process { member: MemberId, started: bool },
+    /// The process's announced attributes and its settings, when it starts and whenever the timeline
+    /// changes either one.
+    ProcessInfo { attributes: AttributesId, config: &'a Config },
+    /// The process's application called join with these addresses.
+    JoinCalled(&'a [AddressId]),
+    /// The process's application called leave.
+    LeaveCalled,
+    /// A fault in the process or its host started or ended.
+    NodeFault { fault: NodeFault, begins: bool },
+    /// The run starts with a converged cluster of these slots, which all see each other as alive at
+    /// incarnation 1.
+    Converged(&'a [Slot]),
+    /// The timeline event with the ID `entry` performed its action on these slots.
+    Script { entry: &'a str, action: &'static str, slots: &'a [Slot] },
+    /// An occurrence of a timeline event continued with its next batch or a delayed start.
+    /// Occurrences are numbered from 0.
+    ScriptContinued { occurrence: (&'a str, u32), slots: &'a [Slot] },
+    /// One of the conditions of the timeline event with the ID `entry` ended.
+    ScriptEnded { entry: &'a str },
+    /// The network, at the start of the run and whenever a condition starts or ends.
+    Network(&'a Net),
+    /// UDP reachability, whenever it changes and at the start of the run if it is incomplete.
+    /// `sides` are groups of slots with the same reachability. `apart` lists the pairs of groups that
+    /// cannot exchange packets directly in both directions. A group can be paired with itself.
+    Reachability { sides: &'a [Vec<Slot>], apart: &'a [(u32, u32)] },
+}
+
+/// A pool's watcher, if it has one.
+#[derive(Default)]
+pub(crate) struct Watcher<'p> {
+    detail: Detail,
+    watch: Option<Box<dyn Watch + 'p>>,
+}
+
+impl<'p> Watcher<'p> {
+    pub fn new(watch: Option<Box<dyn Watch + 'p>>) -> Self {
+        Self { detail: watch.as_ref().map_or(Detail::None, |watch| watch.detail()), watch }
+    }
+
+    #[inline]
+    pub fn wants(&self, detail: Detail) -> bool {
+        self.detail as u8 >= detail as u8
+    }
+
+    #[cold]
+    pub fn emit(&mut self, context: EventContext<'_>, event: Event<'_>) {
+        if let Some(watch) = &mut self.watch {
+            watch.event(context, event);
+        }
+    }
+}
+
+impl fmt::Debug for Watcher<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.detail.fmt(f)
+    }
+}
+
+/// Passes an event at a slot, or one that concerns the whole cluster, to a pool's watcher. This is a
+/// macro because the event may borrow other fields of the pool.
+macro_rules! emit {
+    ($pool:expr, $event:expr) => {
+        crate::watch::emit!($pool, crate::Slot(0), $event)
+    };
+    ($pool:expr, $slot:expr, $event:expr) => {
+        if $pool.watcher.wants(crate::watch::Detail::Events) {
+            let context = crate::watch::EventContext {
+                now: $pool.kernel.now,
+                slot: $slot,
+                interner: &$pool.world.interner,
+                payloads: &$pool.world.delegates.serf.payloads,
+            };
+            $pool.watcher.emit(context, $event);
+        }
+    };
+}
+
+pub(crate) use emit;
+
 /// When and where an event happened.
 #[derive(Clone, Copy, Debug)]
 pub struct EventContext<'a> {
     /// The event's time.
     pub now: Time,
-    /// The event's slot.
+    /// The event's slot. It is slot 0 for an event that concerns the whole cluster.
     pub slot: Slot,
     /// Interned names and member states.
     pub interner: &'a Interner,
@@ -149,7 +310,7 @@ pub enum NodeFault {
     Slow,
     /// The process's clock drifts.
     Clock,
-    /// The host refuses to send UDP packets. Watchers see each refused packet ([`Watch::refused`])
+    /// The host refuses to send UDP packets. Watchers see each refused packet ([`Event::Refused`])
     /// rather than the fault itself.
     Block,
 }
@@ -165,89 +326,3 @@ impl NodeFault {
         }
     }
 }
-
-/// Receives the effects of a run as they happen. Each method does nothing by default.
-pub trait Watch {
-    /// Whether the watcher receives packets, TCP connection steps and attributes. They are decoded
-    /// only if this is set.
-    const DETAILED: bool = false;
-    /// Whether the watcher receives application dissemination and expected alert notifications.
-    const SPREADS: bool = Self::DETAILED;
-    /// Whether the watcher receives the events of programs.
-    const PROGRAMS: bool = Self::DETAILED;
-
-    /// Called when a UDP packet is sent to a slot.
-    fn sent(&mut self, _context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>, _: Transit) {}
-    /// Called when a UDP packet from a slot reaches the process.
-    fn delivered(&mut self, _context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {}
-    /// Called when a UDP packet to a slot is lost. `_why` is `None` if no process was listening.
-    fn lost(
-        &mut self,
-        _context: EventContext<'_>,
-        _to: Slot,
-        _packet: &Packet<'_>,
-        _why: Option<DropReason>,
-    ) {
-    }
-    /// Called when a process's own host refuses to send a UDP packet.
-    fn refused(&mut self, _context: EventContext<'_>, _to: AddressId, _packet: &Packet<'_>) {}
-    /// Called when a process accepts a TCP connection. `_stream` identifies the connection at this
-    /// process, and `_token` identifies it at the dialer.
-    fn accepted(
-        &mut self,
-        _context: EventContext<'_>,
-        _stream: u32,
-        _from: AddressId,
-        _token: u32,
-    ) {
-    }
-    /// Called when a process cannot read a message it received.
-    fn unreadable(&mut self, _context: EventContext<'_>, _from: Source, _why: RejectReason) {}
-    /// Called when a process's application calls join with these addresses.
-    fn join_called(&mut self, _context: EventContext<'_>, _through: &[AddressId]) {}
-    /// Called when a node emits an event.
-    fn event(&mut self, _context: EventContext<'_>, _event: &Event) {}
-    /// Called on activity in a node's Serf delegate.
-    fn serf(&mut self, _context: EventContext<'_>, _step: SerfStep<'_>) {}
-    /// Called on activity in a node's non-Serf application. Alerts are reported at the first node.
-    fn app(&mut self, _context: EventContext<'_>, _step: AppStep<'_>) {}
-    /// Called when a program, such as a server, emits an event.
-    fn program(&mut self, _context: EventContext<'_>, _record: &Record) {}
-    /// Called when a node's deadline expires.
-    fn woke(&mut self, _context: EventContext<'_>, _node: &Node) {}
-    /// Called for each step on a TCP connection to another slot.
-    fn stream(&mut self, _context: EventContext<'_>, _to: Slot, _step: StreamStep) {}
-    /// Called when a process starts or stops. `_what` is `started` or `stopped`, and `_name` is the
-    /// process's member ID.
-    fn process(&mut self, _context: EventContext<'_>, _name: MemberId, _what: &'static str) {}
-    /// Reports a process's announced attributes and its settings. Called when the process starts
-    /// and whenever the timeline changes either one.
-    fn process_info(&mut self, _context: EventContext<'_>, _: AttributesId, _config: &Config) {}
-    /// Called when the run starts with a converged cluster of these slots, which all see each other
-    /// as alive at incarnation 1.
-    fn converged(&mut self, _now: Time, _slots: &[Slot]) {}
-    /// Called when a process's application calls leave.
-    fn leave_called(&mut self, _context: EventContext<'_>) {}
-    /// Called when a fault in a process or its host starts or ends.
-    fn node_fault(&mut self, _context: EventContext<'_>, _fault: NodeFault, _begins: bool) {}
-    /// Reports the length of memberlist's broadcast queue, after a call that may have changed it.
-    fn queue(&mut self, _context: EventContext<'_>, _depth: u32) {}
-    /// Called when a timeline event acts, or when one of its conditions ends (action `end`).
-    fn script(&mut self, _now: Time, _entry: &str, _verb: &'static str, _slots: &[Slot]) {}
-    /// Called when an occurrence continues with its next batch or a delayed start. Occurrences are
-    /// numbered from 0.
-    fn script_continued(&mut self, _now: Time, _occurrence: (&str, u32), _slots: &[Slot]) {}
-    /// Reports the network at the start of the run and whenever a condition starts or ends.
-    fn network(&mut self, _now: Time, _net: &Net) {}
-    /// Reports UDP reachability whenever it changes, and at the start of the run if it is
-    /// incomplete. `_sides` are groups of slots with the same reachability. `_apart` lists the
-    /// pairs of groups that cannot exchange packets directly in both directions. A group can be
-    /// paired with itself.
-    fn reachability(&mut self, _now: Time, _sides: &[Vec<Slot>], _apart: &[(u32, u32)]) {}
-}
-
-/// A watcher that does nothing.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NoWatch;
-
-impl Watch for NoWatch {}

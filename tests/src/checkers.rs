@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use wavetank_protocol::{
     Time,
     belief::{AddressId, Belief, Interner, MemberId, Status},
-    message::Packet,
     swim::{Event, Via},
 };
 use wavetank_sim_core::{
@@ -19,7 +18,7 @@ use wavetank_sim_core::{
     net::DropReason,
     outcome::Outcome,
     plan::Plan,
-    watch::{EventContext, Transit, Watch},
+    watch::{self, Detail, EventContext, Watch},
 };
 
 /// Maximum number of violations to record.
@@ -180,49 +179,51 @@ pub fn check_transition(
 }
 
 impl Watch for HistoryChecker {
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>, _: Transit) {
-        self.check_time(context.now);
-        self.counts.sent += 1;
-        // `UDPBufferSize` is 1400, which a packet may exceed by 7 (memberlist 7.5).
-        if packet.len == 0 || packet.len > 1407 {
-            self.record_violation(format!("a packet of {} bytes", packet.len));
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Sent { packet, .. } => {
+                self.check_time(context.now);
+                self.counts.sent += 1;
+                // `UDPBufferSize` is 1400, which a packet may exceed by 7 (memberlist 7.5).
+                if packet.len == 0 || packet.len > 1407 {
+                    self.record_violation(format!("a packet of {} bytes", packet.len));
+                }
+            }
+            watch::Event::Delivered { .. } => {
+                self.check_time(context.now);
+                self.counts.delivered += 1;
+            }
+            watch::Event::Lost { why, .. } => {
+                self.check_time(context.now);
+                match why {
+                    None => self.counts.unheard += 1,
+                    Some(DropReason::Cut) => self.counts.cut += 1,
+                    Some(_) => self.counts.lost += 1,
+                }
+                self.kinds.insert(format!("packet lost: {why:?}"));
+            }
+            watch::Event::Process { member: name, started } => {
+                self.check_time(context.now);
+                self.kinds
+                    .insert(format!("process {}", if started { "started" } else { "stopped" }));
+                self.records.retain(|(slot, _), _| *slot != context.slot);
+                self.joins.remove(&context.slot);
+                if started {
+                    self.member_of[context.slot.index()] = name;
+                }
+            }
+            watch::Event::Swim(event) => self.on_swim(context, event),
+            _ => {}
         }
     }
+}
 
-    fn delivered(&mut self, context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {
-        self.check_time(context.now);
-        self.counts.delivered += 1;
-    }
-
-    fn lost(
-        &mut self,
-        context: EventContext<'_>,
-        _to: Slot,
-        _: &Packet<'_>,
-        why: Option<DropReason>,
-    ) {
-        self.check_time(context.now);
-        match why {
-            None => self.counts.unheard += 1,
-            Some(DropReason::Cut) => self.counts.cut += 1,
-            Some(_) => self.counts.lost += 1,
-        }
-        self.kinds.insert(format!("packet lost: {why:?}"));
-    }
-
-    fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
-        self.check_time(context.now);
-        self.kinds.insert(format!("process {what}"));
-        self.records.retain(|(slot, _), _| *slot != context.slot);
-        self.joins.remove(&context.slot);
-        if what == "started" {
-            self.member_of[context.slot.index()] = name;
-        }
-    }
-
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+impl HistoryChecker {
+    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         self.check_time(context.now);
         let me = self.member_of[context.slot.index()];
         match *event {
@@ -296,18 +297,18 @@ pub fn check_counters(outcome: &Outcome, seen: &ObservedCounts) -> Result<(), St
 /// Checks that the cluster has converged. Every running node that has not left must list each of
 /// the others as alive with up-to-date information, and no other member as alive or suspect.
 /// Returns an error that describes the first incorrect entry.
-pub fn converged<W: Watch>(sim: &Simulation<'_, W>, slots: u32) -> Result<(), String> {
-    let interner: &Interner = sim.interner();
-    let runs = |slot: &Slot| sim.node(*slot).is_some_and(|node| !node.has_left());
+pub fn converged(sim: &Simulation<'_>, slots: u32) -> Result<(), String> {
+    let interner: &Interner = sim.lan().interner();
+    let runs = |slot: &Slot| sim.lan().node(*slot).is_some_and(|node| !node.has_left());
     let running: Vec<Slot> = (0..slots).map(Slot).filter(runs).collect();
     let mut truth: Vec<Option<Belief>> = vec![None; interner.member_count() as usize];
     for &slot in &running {
-        let member = sim.host(slot).member();
-        truth[member.index()] = sim.belief(slot, member);
+        let member = sim.lan().host(slot).member();
+        truth[member.index()] = sim.lan().belief(slot, member);
     }
     for &observer in &running {
         for member in (0..interner.member_count()).map(MemberId) {
-            let held = sim.belief(observer, member);
+            let held = sim.lan().belief(observer, member);
             let agrees = match truth[member.index()] {
                 Some(own) => held == Some(own),
                 None => held.is_none_or(|b| b.status.is_dead_or_left()),
@@ -372,7 +373,7 @@ mod tests {
             let (member, from) = (MemberId(member), MemberId(from));
             let context =
                 EventContext { now: Time(5), slot: Slot(0), interner: &interner, payloads };
-            checker.event(
+            checker.on_swim(
                 context,
                 &Event::BeliefChanged { member, old: Some(old), new, from, via: Via::Packet },
             );
@@ -406,8 +407,9 @@ mod tests {
         let payloads = &PayloadTable::default();
         let context = |now| EventContext { now, slot: Slot(0), interner: &interner, payloads };
         let mut checker = checker();
-        checker.event(context(Time(9)), &Event::Probing { target: MemberId(0), seq: 1, score: 0 });
-        checker.event(context(Time(8)), &Event::Reaped { member: MemberId(1), old: alive });
+        checker
+            .on_swim(context(Time(9)), &Event::Probing { target: MemberId(0), seq: 1, score: 0 });
+        checker.on_swim(context(Time(8)), &Event::Reaped { member: MemberId(1), old: alive });
         let all = checker.violations.join("; ");
         for what in ["probes itself", "time went back", "not dead or left"] {
             assert!(all.contains(what), "{what}: {all}");
@@ -422,7 +424,7 @@ mod tests {
             &wavetank_scenarios::Overrides::default(),
         );
         let plan = plan.expect("a scenario").plan;
-        let (outcome, checker) = Simulation::run(&plan, 1, HistoryChecker::new(&plan));
+        let (outcome, checker) = Simulation::run_watched(&plan, 1, HistoryChecker::new(&plan));
         assert_eq!(check_counters(&outcome, &checker.counts), Ok(()));
         let wrong = ObservedCounts { sent: checker.counts.sent + 1, ..checker.counts };
         assert!(check_counters(&outcome, &wrong).is_err());

@@ -11,7 +11,7 @@ mod hostile_peers;
 use common::plan_of;
 use counting::Counter;
 use wavetank_protocol::{Time, time::SECOND};
-use wavetank_sim_core::{cluster::Simulation, plan::Plan, watch::NoWatch};
+use wavetank_sim_core::{cluster::Simulation, plan::Plan};
 
 #[global_allocator]
 static COUNTER: Counter = Counter;
@@ -19,15 +19,15 @@ static COUNTER: Counter = Counter;
 /// Returns the allocations and effects (observable steps, such as packets sent) in each second
 /// between `from` and `to`. The time before `from` is the warm-up.
 fn per_second(plan: &Plan, from: u64, to: u64) -> Vec<(u64, u64)> {
-    let mut sim = Simulation::new(plan, 1, NoWatch);
-    sim.set_audits(false);
+    let mut sim = Simulation::new(plan, 1);
+    sim.lan_mut().set_audits(false);
     sim.advance(Time(from * SECOND));
     let mut seconds = Vec::with_capacity((to - from) as usize);
     counting::trace_next(40);
     for second in from + 1..=to {
-        let (allocations, effects) = (counting::count(), sim.effects());
+        let (allocations, effects) = (counting::count(), sim.lan().effects());
         sim.advance(Time(second * SECOND));
-        seconds.push((counting::count() - allocations, sim.effects() - effects));
+        seconds.push((counting::count() - allocations, sim.lan().effects() - effects));
     }
     counting::trace_no_more();
     seconds

@@ -22,7 +22,7 @@ use wavetank_sim_core::{
     consul::ROLES,
     outcome::Outcome,
     plan::Plan,
-    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, Watch},
+    watch::{self, Detail, EventContext, NodeFault, SerfStep, Watch},
 };
 
 use crate::{Error, Scenario};
@@ -47,7 +47,7 @@ impl Scenario {
     /// Returns an error if the scenario is invalid.
     pub fn replay(&self, seed: u64) -> Result<Replay, Error> {
         let plan = self.check()?.plan;
-        let (outcome, recorder) = Simulation::run(&plan, seed, Recorder::new(&plan));
+        let (outcome, recorder) = Simulation::run_watched(&plan, seed, Recorder::new(&plan));
         Ok(recorder.replay(&plan, &outcome))
     }
 }
@@ -178,15 +178,51 @@ impl Recorder {
 }
 
 impl Watch for Recorder {
-    /// Enables [`Watch::app`] callbacks for application broadcasts and alerts.
-    const SPREADS: bool = true;
-    const PROGRAMS: bool = true;
-
-    fn program(&mut self, context: EventContext<'_>, record: &Record) {
-        self.story.record(context.now, context.slot, record);
+    fn detail(&self) -> Detail {
+        Detail::Messages
     }
 
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Program(record) => self.story.record(context.now, context.slot, record),
+            watch::Event::Swim(event) => self.on_swim(context, event),
+            watch::Event::Process { member, started } => self.on_process(context, member, started),
+            watch::Event::Serf(SerfStep::Event(&serf::Event::User { ltime, body, .. })) => {
+                let name = &context.payloads.body(body).name;
+                self.messages.user_event(&mut self.changes, context, name, ltime, body);
+            }
+            watch::Event::App(step) => self.messages.app(&mut self.changes, context, step),
+            watch::Event::NodeFault { fault: NodeFault::Pause, begins } => {
+                let change = if begins { Change::Freezes } else { Change::Thaws };
+                self.push(context.now, context.slot, context.slot, change);
+            }
+            watch::Event::Converged(slots) => {
+                for &slot in slots {
+                    self.push(context.now, slot, slot, Change::KnowsAll);
+                }
+            }
+            watch::Event::Script { entry, action, slots } if self.entries.len() < MAX_ENTRIES => {
+                self.entries.push(ReplayedEntry {
+                    entry: entry.to_owned(),
+                    verb: action,
+                    at_ns: context.now.since_start(),
+                    until_ns: None,
+                    slots: slots.iter().map(|slot| slot.0).collect(),
+                });
+            }
+            watch::Event::ScriptEnded { entry } => {
+                let mut open = self.entries.iter_mut().filter(|e| e.until_ns.is_none());
+                if let Some(replayed) = open.find(|replayed| replayed.entry == entry) {
+                    replayed.until_ns = Some(context.now.since_start());
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Recorder {
+    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         match *event {
             Event::BeliefChanged { member, new, .. } => {
                 let change = match context.interner.belief(new).status {
@@ -202,8 +238,8 @@ impl Watch for Recorder {
         }
     }
 
-    fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
-        if what == "stopped" {
+    fn on_process(&mut self, context: EventContext<'_>, name: MemberId, started: bool) {
+        if !started {
             self.messages.stopped(&mut self.changes, context);
             return self.push(context.now, context.slot, context.slot, Change::Stops);
         }
@@ -222,49 +258,5 @@ impl Watch for Recorder {
         }
         self.push(context.now, slot, slot, Change::Starts);
         self.messages.started(&mut self.changes, context);
-    }
-
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
-        if let SerfStep::Event(&serf::Event::User { ltime, body, .. }) = step {
-            let name = &context.payloads.body(body).name;
-            self.messages.user_event(&mut self.changes, context, name, ltime, body);
-        }
-    }
-
-    fn app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
-        self.messages.app(&mut self.changes, context, step);
-    }
-
-    fn node_fault(&mut self, context: EventContext<'_>, fault: NodeFault, begins: bool) {
-        if fault == NodeFault::Pause {
-            let change = if begins { Change::Freezes } else { Change::Thaws };
-            self.push(context.now, context.slot, context.slot, change);
-        }
-    }
-
-    fn converged(&mut self, now: Time, slots: &[Slot]) {
-        for &slot in slots {
-            self.push(now, slot, slot, Change::KnowsAll);
-        }
-    }
-
-    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
-        if verb == "end" {
-            let open = |replayed: &&mut ReplayedEntry| {
-                replayed.entry == entry && replayed.until_ns.is_none()
-            };
-            if let Some(replayed) = self.entries.iter_mut().find(open) {
-                replayed.until_ns = Some(now.since_start());
-            }
-        } else if self.entries.len() < MAX_ENTRIES {
-            let (entry, slots) = (entry.to_owned(), slots.iter().map(|slot| slot.0).collect());
-            self.entries.push(ReplayedEntry {
-                entry,
-                verb,
-                at_ns: now.since_start(),
-                until_ns: None,
-                slots,
-            });
-        }
     }
 }

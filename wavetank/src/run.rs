@@ -16,7 +16,6 @@ use wavetank_sim_core::{
     observe::Counts,
     outcome::{Outcome, Unit},
     plan::Plan,
-    watch::NoWatch,
 };
 
 use crate::{BASE_MEMORY, heap};
@@ -137,8 +136,8 @@ pub(crate) fn run_batch<T: Send>(
                 return;
             }
             let mut aborted = false;
-            let should_continue = |sim: &Simulation<'_, NoWatch>, span: Nanos| {
-                aborted = should_abort(i, sim.counts(), sim.effects());
+            let should_continue = |sim: &Simulation<'_>, span: Nanos| {
+                aborted = should_abort(i, sim.lan().counts(), sim.lan().effects());
                 simulated.fetch_add(span, Ordering::Relaxed);
                 report_progress();
                 !aborted && !stopped()
@@ -182,14 +181,14 @@ fn run_one(
     plan: &Plan,
     seed: u64,
     memory: u64,
-    mut should_continue: impl FnMut(&Simulation<'_, NoWatch>, Nanos) -> bool,
+    mut should_continue: impl FnMut(&Simulation<'_>, Nanos) -> bool,
 ) -> Option<FinishedRun> {
     let before = heap::held();
-    let mut sim = Simulation::new(plan, seed, NoWatch);
+    let mut sim = Simulation::new(plan, seed);
     if memory > 0 {
         let for_heap = memory - BASE_MEMORY.min(memory / 2);
         let most = before.saturating_add(i64::try_from(for_heap).unwrap_or(i64::MAX));
-        sim.limit_memory(MemoryLimit { in_use: heap::held, max: most });
+        sim.lan_mut().limit_memory(MemoryLimit { in_use: heap::held, max: most });
     }
     let mut memory_limit_message = None;
     let mut last = 0;
@@ -197,7 +196,7 @@ fn run_one(
         // The last step ends with the run.
         let at = (u128::from(plan.duration) * step / u128::from(PROGRESS_STEPS)) as Nanos;
         sim.advance(Time(at));
-        if sim.exceeds_memory() {
+        if sim.lan_mut().exceeds_memory() {
             let [at, end, most] = [
                 (sim.now().since_start(), Unit::Nanoseconds),
                 (plan.duration, Unit::Nanoseconds),
@@ -206,15 +205,15 @@ fn run_one(
             .map(|(n, unit)| units::human(n as f64, unit));
             let why = format!("memory limit of {most} exceeded");
             memory_limit_message = Some(format!("seed {seed} ended early at {at} of {end}: {why}"));
-            sim.record_early_end(why);
+            sim.lan_mut().record_early_end(why);
             break;
         }
         // The scenario may limit the length of queues.
-        let (queued, active) = sim.queued();
+        let (queued, active) = sim.lan().queued();
         if let Some(most) = plan.most_queued
             && queued > u64::from(most) * active.max(1)
         {
-            sim.record_early_end(format!("more than {most} {TOO_MANY_QUEUED}"));
+            sim.lan_mut().record_early_end(format!("more than {most} {TOO_MANY_QUEUED}"));
             break;
         }
         if !should_continue(&sim, at - last) {
@@ -222,5 +221,5 @@ fn run_one(
         }
         last = at;
     }
-    Some(FinishedRun { outcome: sim.finish().0, memory_limit_message })
+    Some(FinishedRun { outcome: sim.finish(), memory_limit_message })
 }

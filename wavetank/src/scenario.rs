@@ -265,7 +265,7 @@ impl Scenario {
     /// Returns an error if the scenario is invalid.
     pub fn watch<W: Watch>(&self, seed: u64, watch: W) -> Result<(Outcome, W), Error> {
         let plan = self.check()?.plan;
-        Ok(Simulation::run(&plan, seed, watch))
+        Ok(Simulation::run_watched(&plan, seed, watch))
     }
 
     /// Returns a self-contained scenario file with all overrides applied and all defaults written

@@ -92,15 +92,15 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     };
     let write_error = Cell::new(None);
     let out = BufWriter::with_capacity(1 << 16, io::stdout().lock());
-    let writer = TraceWriter::new(out, plan, plan.seed, filter, &write_error);
-    let mut sim = Simulation::new(plan, plan.seed, writer);
+    let mut writer = TraceWriter::new(out, plan, plan.seed, filter, &write_error);
+    let mut sim = Simulation::watched(plan, plan.seed, &mut writer);
     let end = Time(plan.duration.min(args.to.unwrap_or(Nanos::MAX).saturating_add(1)));
     // Advance in small steps to notice a closed pipe quickly.
     let step = (plan.duration / 1000).max(1);
     while sim.now() < end && write_error.get().is_none() {
         sim.advance((sim.now() + step).min(end));
     }
-    let (_, writer) = sim.finish();
+    sim.finish();
     let flushed = writer.into_inner().flush();
     match write_error.get().or(flushed.err().map(|e| e.kind())) {
         None | Some(ErrorKind::BrokenPipe) => Ok(Exit::Passed),

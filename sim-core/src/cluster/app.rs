@@ -24,11 +24,8 @@ use crate::{
     expectation::Deadline,
     observe::Occurrence,
     plan::{Action, Alerts, AppAction, NetworkChange},
-    pool::{
-        app::measures::EntryKind, cluster_ref, delegate::Delegate, event_context, local_time,
-        start::purpose,
-    },
-    watch::{AppStep, Watch},
+    pool::{app::measures::EntryKind, cluster_ref, delegate::Delegate, local_time, start::purpose},
+    watch::{self, AppStep, Detail, emit},
 };
 
 /// A task that sends a firing or resolved alert group to the Alertmanagers.
@@ -55,7 +52,7 @@ pub struct AlertGroup {
     silenced: bool,
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Performs an occurrence's application action.
     pub(super) fn act_app(&mut self, occurrence: Occurrence) {
         let plan = self.plan;
@@ -74,10 +71,10 @@ impl<W: Watch> Simulation<'_, W> {
             AppAction::Forget => !self.instances_to_forget(slot, &admin_slots).is_empty(),
             // An instance that is leaving the ring makes no further changes to its entry.
             AppAction::RingChange => {
-                self.app(slot).is_some_and(|app| app.own_instance().is_some())
+                self.lan.app(slot).is_some_and(|app| app.own_instance().is_some())
                     && self.is_active(slot)
             }
-            _ => self.app(slot).is_some(),
+            _ => self.lan.app(slot).is_some(),
         });
         self.record_action(occurrence, what.verb(), &slots);
         match what {
@@ -134,11 +131,11 @@ impl<W: Watch> Simulation<'_, W> {
                     let wall_time = self.lan.kernel.wall_time(admin_slot, now);
                     self.lan.world.delegates.app.watch(key);
                     let entry = ring::instance(key, 0, InstanceState::Left, wall_time);
-                    if let Some(held) = self.app(admin_slot).and_then(|app| app.entry(key)) {
+                    if let Some(held) = self.lan.app(admin_slot).and_then(|app| app.entry(key)) {
                         let [heartbeat, tombstone] =
                             [held.version, entry.version].map(ring::write_time);
                         let step = AppStep::Forgets { member, heartbeat, tombstone };
-                        self.lan.watch.app(event_context!(self.lan, admin_slot), step);
+                        emit!(self.lan, admin_slot, watch::Event::App(step));
                     }
                     let kind = EntryKind::Instance;
                     self.report_spread(occurrence, admin_slot, None, kind, entry, None);
@@ -160,7 +157,7 @@ impl<W: Watch> Simulation<'_, W> {
                     self.lan.world.delegates.app.watch(key);
                     // Each heartbeat rewrites the whole instance, so any later version contains the
                     // change.
-                    let held = self.app(slot).and_then(|app| app.entry(key));
+                    let held = self.lan.app(slot).and_then(|app| app.entry(key));
                     let version = held.map_or(1, |held| held.version + 1);
                     let entry = Entry { key, version, value: 0, len: 0 };
                     self.begin_entry(occurrence, slot, None, EntryKind::Instance, entry);
@@ -176,7 +173,7 @@ impl<W: Watch> Simulation<'_, W> {
     fn admin_slots(&self, forgotten: &[Slot]) -> Vec<Slot> {
         let (net, hosts) = (&self.lan.kernel.net, &self.lan.kernel.hosts);
         let all = Slot::all(self.lan.delegates.len());
-        let serves = |slot: &Slot| self.app(*slot).is_some() && !forgotten.contains(slot);
+        let serves = |slot: &Slot| self.lan.app(*slot).is_some() && !forgotten.contains(slot);
         let mut slots: Vec<Slot> = all.clone().filter(serves).collect();
         let has_cuts = net.has_cuts();
         slots.sort_by_cached_key(|&slot| {
@@ -195,7 +192,7 @@ impl<W: Watch> Simulation<'_, W> {
         let is_own = |member: MemberId| self.lan.slot_of[member.index()] == slot;
         let listed = |(member, key): (MemberId, u32)| {
             let has_instance = |admin: &&Slot| {
-                let held = self.app(**admin).and_then(|app| app.entry(key));
+                let held = self.lan.app(**admin).and_then(|app| app.entry(key));
                 held.is_some_and(|held| held.value < InstanceState::Left as u32)
             };
             admin_slots.iter().find(has_instance).map(|&admin_slot| (admin_slot, member, key))
@@ -204,7 +201,7 @@ impl<W: Watch> Simulation<'_, W> {
         let instances = self.lan.world.delegates.app.instances();
         let instances = instances.filter(|&(m, _)| m == current || is_own(m) && is_own(current));
         let mut instances: Vec<_> = instances.filter_map(listed).collect();
-        if instances.len() > 1 && self.is_running(slot) {
+        if instances.len() > 1 && self.lan.is_running(slot) {
             instances.retain(|&(_, member, _)| member != current);
         }
         instances
@@ -303,7 +300,7 @@ impl<W: Watch> Simulation<'_, W> {
         entry: Entry,
         network: Option<u16>,
     ) {
-        if W::SPREADS {
+        if self.lan.watcher.wants(Detail::Messages) {
             let step = AppStep::Spreads {
                 occurrence: &self.lan.kernel.metrics.occurrence_name(occurrence),
                 what: kind.curve(),
@@ -311,7 +308,7 @@ impl<W: Watch> Simulation<'_, W> {
                 to,
                 network,
             };
-            self.lan.watch.app(event_context!(self.lan, slot), step);
+            emit!(self.lan, slot, watch::Event::App(step));
         }
     }
 
@@ -358,9 +355,9 @@ impl<W: Watch> Simulation<'_, W> {
         AlertGroup { key, alerts, resolved, silenced }: AlertGroup,
     ) {
         let now = self.lan.kernel.now;
-        let running = Slot::all(self.lan.delegates.len()).filter(|&slot| self.is_running(slot));
+        let running = Slot::all(self.lan.delegates.len()).filter(|&slot| self.lan.is_running(slot));
         let mut peers: Vec<_> = running
-            .filter_map(|slot| Some((self.config(slot).app?, server_of(&alerts, slot))))
+            .filter_map(|slot| Some((self.lan.config(slot).app?, server_of(&alerts, slot))))
             .collect();
         if peers.is_empty() {
             peers.extend(self.lan.configs[0].app.map(|app| (app, None)));
@@ -400,11 +397,11 @@ impl<W: Watch> Simulation<'_, W> {
         deadline: Option<Deadline>,
         silenced: bool,
     ) {
-        if W::SPREADS {
+        if self.lan.watcher.wants(Detail::Messages) {
             let occurrence = &self.lan.kernel.metrics.occurrence_name(occurrence);
             let deadline = deadline.filter(|_| !silenced);
             let step = AppStep::Alerts { occurrence, group, firing, silenced, since, deadline };
-            self.lan.watch.app(event_context!(self.lan, Slot(0)), step);
+            emit!(self.lan, Slot(0), watch::Event::App(step));
         }
         let key = (group, firing);
         self.lan.kernel.metrics.begin_notification(occurrence, key, since, deadline, silenced);
@@ -437,7 +434,8 @@ impl<W: Watch> Simulation<'_, W> {
             self.script.firing.remove(&group);
         }
         for slot in Slot::all(self.lan.delegates.len()) {
-            if matches!(self.delegate(slot), Delegate::App(_)) && server_of(&alerts, slot) == server
+            if matches!(self.lan.delegate(slot), Delegate::App(_))
+                && server_of(&alerts, slot) == server
             {
                 let size = GroupSize { alerts: alerts.size, one_alert_len: alerts.entry_bytes };
                 self.lan.with_app(slot, |node| node.alert(group, size, firing));
@@ -448,7 +446,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Delivers the firing alerts to a newly started Alertmanager when the next Prometheus server
     /// resends them.
     pub(super) fn send_alerts_again(&mut self, slot: Slot) {
-        if !matches!(self.delegate(slot), Delegate::App(_)) {
+        if !matches!(self.lan.delegate(slot), Delegate::App(_)) {
             return;
         }
         let now = self.lan.kernel.now;

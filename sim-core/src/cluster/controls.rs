@@ -3,12 +3,12 @@
 use wavetank_protocol::{Time, consul::Control};
 
 use super::{Simulation, script::Task};
-use crate::{Slot, observe::Occurrence, plan::Action, watch::Watch};
+use crate::{Slot, observe::Occurrence, plan::Action};
 
 /// The occurrences that control something, oldest first, each with the state that it wants.
 pub(super) type Active = Vec<(Occurrence, Control)>;
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Performs an occurrence of an [`Action::Control`].
     pub(super) fn begin_control(&mut self, occurrence: Occurrence) {
         let entry = &self.plan.timeline[usize::from(occurrence.entry)];

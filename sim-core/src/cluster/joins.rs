@@ -17,7 +17,6 @@ use crate::{
     outcome::{Counter, Outcome},
     plan::{CrashKind, Plan, RetryJoin, Start},
     pool::{initial_address, outbox::Kernel},
-    watch::Watch,
 };
 
 /// The state of a process's `retry_join` loop.
@@ -46,7 +45,7 @@ impl Joins {
     }
 }
 
-impl<'p, W: Watch> Simulation<'p, W> {
+impl<'p> Simulation<'p> {
     /// Joins the process on a slot through the slots in `via`. If `via` is empty, uses the
     /// delegate's choice or other running nodes.
     pub(super) fn join_through(&mut self, slot: Slot, via: &[Slot]) {
@@ -57,7 +56,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
             } else {
                 via.iter().copied().filter(|&s| s != slot).collect()
             };
-            chosen.iter().map(|&peer| self.host(peer).address).collect()
+            chosen.iter().map(|&peer| self.lan.host(peer).address).collect()
         });
         // A node has one join at a time, so this one counts as an attempt of `retry_join`.
         if let Some(attempts) = self.joins.retrying.get_mut(&slot) {
@@ -78,7 +77,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         let (slots, datacenter) = (cluster.slots(), cluster.datacenter(slot));
         let first = self.script.first_not_starting_with(slot, slots);
         let is_peer = |&other: &Slot| {
-            other != slot && self.is_running(other) && cluster.datacenter(other) == datacenter
+            other != slot && self.lan.is_running(other) && cluster.datacenter(other) == datacenter
         };
         let servers = cluster.servers.iter().flat_map(|servers| servers.slots.iter());
         let servers: Vec<Slot> = servers.filter(is_peer).collect();
@@ -88,7 +87,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         let Kernel { net, hosts, .. } = &self.lan.kernel;
         let me = hosts[slot.index()].member();
         let is_member = |member: MemberId| {
-            let belief = self.belief(slot, member).filter(|_| member != me);
+            let belief = self.lan.belief(slot, member).filter(|_| member != me);
             belief.is_some_and(|belief| !belief.status.is_dead_or_left())
         };
         let is_useful_seed = |&other: &Slot| {
@@ -98,7 +97,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
                 && !host.is_frozen()
                 && net.can_exchange(slot, other)
                 && net.can_stream(slot, other)
-                && accept_each_other(self.config(slot), self.config(other))
+                && accept_each_other(self.lan.config(slot), self.lan.config(other))
         };
         let others = |from| (from..slots).map(Slot).filter(is_peer);
         let peers: Vec<Slot> = others(first).filter(is_useful_seed).take(3).collect();
@@ -115,7 +114,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
             return;
         }
         let local = || via.iter().filter(|&s| cluster.datacenter(s) == cluster.datacenter(slot));
-        let running: Vec<Slot> = local().filter(|&s| s != slot && self.is_running(s)).collect();
+        let running: Vec<Slot> = local().filter(|&s| s != slot && self.lan.is_running(s)).collect();
         if !running.is_empty() || local().next().is_none() {
             self.join_through(slot, &running);
         }
@@ -133,8 +132,9 @@ impl<'p, W: Watch> Simulation<'p, W> {
     /// Lists a new process in DNS and starts its `retry_join`. The first attempt follows all other
     /// starts at this instant.
     pub(super) fn begin_retry_join(&mut self, slot: Slot) {
-        self.set_record(slot, Some(self.host(slot).address));
-        if self.is_member(slot) && self.retry_join_of(slot).is_some_and(|r| !r.seeds.is_empty()) {
+        self.set_record(slot, Some(self.lan.host(slot).address));
+        if self.lan.is_member(slot) && self.retry_join_of(slot).is_some_and(|r| !r.seeds.is_empty())
+        {
             self.joins.retrying.insert(slot, Attempts::default());
             self.schedule_attempt(slot, self.now());
         }
@@ -153,7 +153,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     }
 
     fn schedule_attempt(&mut self, slot: Slot, at: Time) {
-        self.schedule(at, Task::RetryJoin { slot, generation: self.host(slot).generation });
+        self.schedule(at, Task::RetryJoin { slot, generation: self.lan.host(slot).generation });
     }
 
     /// Returns the addresses that a slot finds for its seeds, possibly including its own.
@@ -182,7 +182,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
     /// Makes the next attempt of a process's `retry_join`.
     pub(super) fn attempt_join(&mut self, slot: Slot) {
         let Some(retry) = self.retry_join_of(slot) else { return };
-        let (addresses, is_frozen) = (self.discover(slot, retry), self.host(slot).is_frozen());
+        let (addresses, is_frozen) = (self.discover(slot, retry), self.lan.host(slot).is_frozen());
         let Some(attempts) = self.joins.retrying.get_mut(&slot).filter(|a| !a.is_joining) else {
             return;
         };
@@ -192,7 +192,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
         attempts.is_joining = true;
         self.lan.join(slot, &addresses);
         // Once they have addresses, dskit and Alertmanager retry by their own rules.
-        let kind = self.config(slot).app.map(|app| app.kind);
+        let kind = self.lan.config(slot).app.map(|app| app.kind);
         if addresses.is_empty() || matches!(kind, Some(Kind::Ring | Kind::Alertmanager)) {
             self.join_ended(slot, !addresses.is_empty());
         }

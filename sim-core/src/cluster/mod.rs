@@ -27,10 +27,7 @@ mod script;
 mod selection;
 mod serf;
 
-use std::{
-    borrow::Cow,
-    ops::{Deref, DerefMut},
-};
+use std::borrow::Cow;
 
 use wavetank_protocol::{
     NEVER, Nanos, Time, program::PoolKind, serf::payloads::Tags, time::MILLISECOND,
@@ -42,7 +39,7 @@ use crate::{
     outcome::Outcome,
     plan::Plan,
     pool::{Notice, Pause, Pool, start::empty_pool},
-    watch::{NoWatch, Watch},
+    watch::{Detail, Watch, Watcher},
 };
 pub use crate::{
     host::{Host, Presence, Traffic},
@@ -57,71 +54,63 @@ const POLL_INTERVAL: Nanos = 250 * MILLISECOND;
 /// Makes the WAN pool's random draws independent of the LAN pool's.
 const WAN_SEED: u64 = 0x57a4 << 48;
 
-/// A run in progress. It dereferences to its LAN pool.
+/// A run in progress.
 #[derive(Debug)]
-pub struct Simulation<'p, W> {
+pub struct Simulation<'p> {
     plan: &'p Plan,
     seed: u64,
     /// The pool of all gossip members. Each datacenter is a separate cluster in it.
-    lan: Pool<'p, W>,
+    lan: Pool<'p>,
     /// The pool that joins the servers of all datacenters, if there is one.
-    wan: Option<Box<Pool<'p, NoWatch>>>,
+    wan: Option<Box<Pool<'p>>>,
     /// The programs that run next to the nodes, if the plan has any.
     programs: Option<Box<Programs>>,
     script: Script,
     joins: Joins,
 }
 
-impl<'p, W> Deref for Simulation<'p, W> {
-    type Target = Pool<'p, W>;
-
-    fn deref(&self) -> &Self::Target {
-        &self.lan
-    }
+/// Optional parts of a simulation.
+#[derive(Default)]
+pub struct Setup<'p> {
+    /// The watcher of the LAN pool, the programs and the timeline.
+    pub watch: Option<Box<dyn Watch + 'p>>,
+    /// The reference implementations to use.
+    pub modes: ReferenceModes,
+    /// The Serf tags that some slots announce in addition to their group's.
+    pub tags: Vec<(Slot, Tags)>,
 }
 
-impl<W> DerefMut for Simulation<'_, W> {
-    fn deref_mut(&mut self) -> &mut Self::Target {
-        &mut self.lan
-    }
-}
-
-impl<'p, W: Watch> Simulation<'p, W> {
+impl<'p> Simulation<'p> {
     /// Runs a plan to completion with the given seed.
-    pub fn run(plan: &'p Plan, seed: u64, watch: W) -> (Outcome, W) {
-        let mut sim = Self::new(plan, seed, watch);
-        sim.advance(Time(plan.duration));
-        sim.finish()
+    pub fn run(plan: &'p Plan, seed: u64) -> Outcome {
+        Self::new(plan, seed).complete()
+    }
+
+    /// Runs a plan to completion with a watcher, and returns the watcher too.
+    pub fn run_watched<W: Watch>(plan: &Plan, seed: u64, mut watch: W) -> (Outcome, W) {
+        let outcome = Simulation::watched(plan, seed, &mut watch).complete();
+        (outcome, watch)
     }
 
     /// Creates a simulation at time 0.
-    pub fn new(plan: &'p Plan, seed: u64, watch: W) -> Self {
-        Self::with(ReferenceModes::default(), plan, seed, watch)
+    pub fn new(plan: &'p Plan, seed: u64) -> Self {
+        Self::with(plan, seed, Setup::default())
     }
 
-    /// Creates a simulation at time 0 with the given reference modes.
-    pub fn with(modes: ReferenceModes, plan: &'p Plan, seed: u64, watch: W) -> Self {
-        Self::create(modes, plan, seed, watch, Vec::new())
+    /// Creates a simulation at time 0 that reports its events to `watch`.
+    pub fn watched(plan: &'p Plan, seed: u64, watch: &'p mut dyn Watch) -> Self {
+        Self::with(plan, seed, Setup { watch: Some(Box::new(watch)), ..Setup::default() })
     }
 
-    /// Creates a simulation at time 0 in which some slots announce Serf tags in addition to their
-    /// group's.
-    pub fn with_tags(plan: &'p Plan, seed: u64, watch: W, tags: Vec<(Slot, Tags)>) -> Self {
-        Self::create(ReferenceModes::default(), plan, seed, watch, tags)
-    }
-
-    fn create(
-        modes: ReferenceModes,
-        plan: &'p Plan,
-        seed: u64,
-        watch: W,
-        tags: Vec<(Slot, Tags)>,
-    ) -> Self {
-        let wan = |plan| Box::new(empty_pool(Cow::Owned(plan), seed ^ WAN_SEED, NoWatch, modes));
+    /// Creates a simulation at time 0 with optional parts.
+    pub fn with(plan: &'p Plan, seed: u64, Setup { watch, modes, tags }: Setup<'p>) -> Self {
+        let wan = |plan| {
+            Box::new(empty_pool(Cow::Owned(plan), seed ^ WAN_SEED, Watcher::default(), modes))
+        };
         let mut sim = Self {
             plan,
             seed,
-            lan: empty_pool(Cow::Borrowed(plan), seed, watch, modes),
+            lan: empty_pool(Cow::Borrowed(plan), seed, Watcher::new(watch), modes),
             wan: Programs::wan_plan(plan).map(wan),
             programs: Programs::new(plan, seed).map(Box::new),
             script: Script::default(),
@@ -135,8 +124,23 @@ impl<'p, W: Watch> Simulation<'p, W> {
         sim
     }
 
+    /// Returns the current simulated time.
+    pub fn now(&self) -> Time {
+        self.lan.now()
+    }
+
+    /// Returns the LAN pool.
+    pub fn lan(&self) -> &Pool<'p> {
+        &self.lan
+    }
+
+    /// Returns the LAN pool, for setting limits and exchanging traffic with real agents.
+    pub fn lan_mut(&mut self) -> &mut Pool<'p> {
+        &mut self.lan
+    }
+
     /// Returns the WAN pool, if the run has one.
-    pub fn wan(&self) -> Option<&Pool<'p, NoWatch>> {
+    pub fn wan(&self) -> Option<&Pool<'p>> {
         self.wan.as_deref()
     }
 
@@ -162,7 +166,7 @@ impl<'p, W: Watch> Simulation<'p, W> {
                 Pause::Reached if wan_next <= next => self.run_wan(),
                 Pause::Reached => self.run_programs(),
             }
-            if W::DETAILED {
+            if self.lan.watcher.wants(Detail::Packets) {
                 self.lan.report_log();
             }
             if self.lan.exceeds_memory() {
@@ -198,14 +202,20 @@ impl<'p, W: Watch> Simulation<'p, W> {
         }
     }
 
-    /// Ends the run and returns its outcome.
-    pub fn finish(mut self) -> (Outcome, W) {
+    /// Runs to the end of the plan and returns the outcome.
+    pub fn complete(mut self) -> Outcome {
+        self.advance(Time(self.plan.duration));
+        self.finish()
+    }
+
+    /// Ends the run now and returns its outcome.
+    pub fn finish(mut self) -> Outcome {
         self.finish_programs();
-        let (mut outcome, watch) = self.lan.into_outcome(&METRICS);
+        let mut outcome = self.lan.into_outcome(&METRICS);
         self.joins.finish(self.plan, &mut outcome);
         let unfinished = self.script.unfinished.union(&self.script.stalled);
         let ids = unfinished.map(|&entry| self.plan.timeline[usize::from(entry)].id.clone());
         outcome.unlisted.absent.extend(ids);
-        (outcome, watch)
+        outcome
     }
 }

@@ -13,7 +13,7 @@ use crate::{
     observe::{ChangeKind, Occurrence},
     plan::{CrashKind, EntryIndex, RestartOptions, Start},
     pool::start::purpose,
-    watch::{NodeFault, Watch},
+    watch::NodeFault,
 };
 
 /// Returns a synthetic occurrence for changes that no timeline event makes. It is unique per slot.
@@ -21,10 +21,10 @@ pub(super) const fn unplanned_occurrence(slot: Slot) -> Occurrence {
     Occurrence { entry: EntryIndex::MAX, nth: slot.0 }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Starts the plan's initial processes or schedules their starts.
     pub(super) fn populate(&mut self) {
-        let slots = self.initially_running();
+        let slots = self.lan.initially_running();
         match &self.plan.cluster.start {
             Start::Converged { together } => {
                 self.lan.converge(*together);
@@ -45,7 +45,7 @@ impl<W: Watch> Simulation<'_, W> {
                     // The node's tickers start at that random time. Nodes that start at time 0
                     // would be synchronized, so their tickers are backdated.
                     let ticker_age =
-                        if first || *every == 0 { self.random_ticker_age(slot) } else { 0 };
+                        if first || *every == 0 { self.lan.random_ticker_age(slot) } else { 0 };
                     self.schedule(Time(at), Task::Join { slot, ticker_age });
                 }
             }
@@ -59,7 +59,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Returns whether the process of this generation is still running on a slot.
     pub(super) fn is_same_process(&self, slot: Slot, generation: u32) -> bool {
-        self.is_running(slot) && self.host(slot).generation == generation
+        self.lan.is_running(slot) && self.lan.host(slot).generation == generation
     }
 
     /// Immediately kills the process on a slot, as a timeline event would. For tests and
@@ -78,7 +78,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Starts a new process that knows only itself, at a time set by the scenario. Its tickers get
     /// a random phase.
     pub(super) fn start_process(&mut self, slot: Slot, incarnation: u32) {
-        let ticker_age = self.random_ticker_age(slot);
+        let ticker_age = self.lan.random_ticker_age(slot);
         self.start_process_as(slot, ProcessStart { incarnation, ticker_age });
     }
 
@@ -104,8 +104,8 @@ impl<W: Watch> Simulation<'_, W> {
     /// Stops the process on a slot without a graceful leave.
     pub(super) fn stop(&mut self, slot: Slot, kind: CrashKind) {
         self.take_pending_starts(slot);
-        if self.is_running(slot) {
-            self.script.last_addresses.insert(slot, self.host(slot).address);
+        if self.lan.is_running(slot) {
+            self.script.last_addresses.insert(slot, self.lan.host(slot).address);
             self.script.node_faults.remove(&(slot, NodeFault::Pause));
             self.script.departures.remove(&slot);
             self.end_retry_join(slot);
@@ -116,7 +116,7 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Stops the current process on a slot after a delay.
     pub(super) fn stop_later(&mut self, slot: Slot, after: Nanos) {
-        let generation = self.host(slot).generation;
+        let generation = self.lan.host(slot).generation;
         self.schedule(self.now() + after, Task::Stop { slot, generation });
     }
 
@@ -129,7 +129,7 @@ impl<W: Watch> Simulation<'_, W> {
         via: &[Slot],
         together: &[Slot],
     ) {
-        if self.is_running(slot) {
+        if self.lan.is_running(slot) {
             self.stop(slot, CrashKind::Process);
         }
         if options.new_address {
@@ -142,14 +142,14 @@ impl<W: Watch> Simulation<'_, W> {
         self.start_process(slot, incarnation);
         // A process with a snapshot rejoins the members listed in it. Agents with servers also join
         // those, as `retry_join` would.
-        let rejoins = options.from_snapshot && self.delegate_rejoins(slot);
+        let rejoins = options.from_snapshot && self.lan.delegate_rejoins(slot);
         if via.is_empty() && (self.has_retry_join(slot) || rejoins && self.programs.is_none()) {
             return;
         }
         if options.new_address {
             // Join after all other tasks at this instant, because the seed nodes may also be
             // getting new addresses.
-            let (generation, via) = (self.host(slot).generation, via.to_vec());
+            let (generation, via) = (self.lan.host(slot).generation, via.to_vec());
             self.schedule(self.now(), Task::JoinAtNewAddress { slot, generation, via });
         } else {
             self.join_through(slot, via);
@@ -177,7 +177,7 @@ impl<W: Watch> Simulation<'_, W> {
         timeout: Nanos,
         stop_after: Nanos,
     ) {
-        if !self.is_member(slot) {
+        if !self.lan.is_member(slot) {
             return self.stop_later(slot, stop_after);
         }
         // A second leave call is rejected, and the first one continues.
@@ -205,9 +205,9 @@ impl<W: Watch> Simulation<'_, W> {
 
     /// Sets a node fault. `value` is a service time, a drift or 1. A value of 0 ends the fault.
     pub(super) fn set_fault(&mut self, slot: Slot, fault: NodeFault, value: i64) {
-        let was_frozen = self.host(slot).is_frozen();
+        let was_frozen = self.lan.host(slot).is_frozen();
         each_pool!(self, slot, |pool| pool.set_fault(slot, fault, value));
-        if self.host(slot).is_frozen() != was_frozen {
+        if self.lan.host(slot).is_frozen() != was_frozen {
             self.with_programs(|programs, hosts| programs.set_paused(hosts, slot, !was_frozen));
         }
     }

@@ -14,12 +14,9 @@ use crate::{
     digest::hash_words,
     host::Host,
     metrics::METRICS,
-    pool::{
-        event_context,
-        outbox::{EffectKind, Kernel},
-    },
+    pool::outbox::{EffectKind, Kernel},
     runtime::Hosts,
-    watch::Watch,
+    watch::{self, Detail, emit},
 };
 
 impl Hosts for Kernel {
@@ -37,7 +34,7 @@ impl Hosts for Kernel {
     }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Returns the run's programs, if it has any.
     pub fn programs(&self) -> Option<&Programs> {
         self.programs.as_deref()
@@ -75,23 +72,25 @@ impl<W: Watch> Simulation<'_, W> {
     fn report_program_events(&mut self) {
         let Some(programs) = self.programs.as_deref_mut() else { return };
         programs.observe(&self.lan.kernel);
-        for (slot, record) in programs.take_facts(W::DETAILED.then_some(&self.lan.world.interner)) {
-            self.lan.watch.program(event_context!(self.lan, slot), &record);
+        for (slot, record) in programs
+            .take_facts(self.lan.watcher.wants(Detail::Packets).then_some(&self.lan.world.interner))
+        {
+            emit!(self.lan, slot, watch::Event::Program(&record));
         }
         let mut events = std::mem::take(&mut programs.events);
         for (slot, event) in events.drain(..) {
             if let Some((kind, value)) = Programs::digest_words(&event) {
                 self.lan.kernel.record_effect(slot, EffectKind::Program, kind, value);
             }
-            if W::PROGRAMS {
+            if self.lan.watcher.wants(Detail::Messages) {
                 let record = programs.record(&self.lan.kernel, &self.lan.world.interner, &event);
-                self.lan.watch.program(event_context!(self.lan, slot), &record);
+                emit!(self.lan, slot, watch::Event::Program(&record));
             }
         }
         programs.events = events;
-        if W::DETAILED {
+        if self.lan.watcher.wants(Detail::Packets) {
             for (slot, record) in programs.raft_views(&self.lan.kernel, &self.lan.world.interner) {
-                self.lan.watch.program(event_context!(self.lan, slot), &record);
+                emit!(self.lan, slot, watch::Event::Program(&record));
             }
         }
     }
@@ -112,8 +111,8 @@ impl<W: Watch> Simulation<'_, W> {
             }
             (Command::JoinWan(addresses), _, Some(wan)) => wan.join(slot, &addresses),
             (Command::UserEvent(name), ..) => {
-                let sender = self.host(slot).member();
-                let payload = self.interner().name(sender).as_bytes().to_vec();
+                let sender = self.lan.host(slot).member();
+                let payload = self.lan.interner().name(sender).as_bytes().to_vec();
                 let body = self.intern_body(name, Some(&payload));
                 self.script.announcements.insert(body, (name, sender));
                 self.lan.with_agent(slot, |agent| agent.user_event(body, false));
@@ -169,7 +168,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Ends the WAN pool and the programs, and adds their results to the LAN pool's.
     pub(super) fn finish_programs(&mut self) {
         self.with_programs(|programs, _| programs.note_end());
-        let wan = self.wan.take().map(|wan| wan.into_outcome(&METRICS).0);
+        let wan = self.wan.take().map(|wan| wan.into_outcome(&METRICS));
         if let Some(wan) = &wan {
             let words: Vec<u64> = wan.digest.bytes().map(u64::from).collect();
             self.lan.kernel.record_effect(Slot(0), EffectKind::Program, 0, hash_words(&words));

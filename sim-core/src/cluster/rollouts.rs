@@ -7,7 +7,6 @@ use crate::{
     Slot,
     observe::{ClusterChange, Occurrence},
     plan::{Action, CrashKind, Role, Wait},
-    watch::Watch,
 };
 
 /// A step of a rolling replacement.
@@ -21,7 +20,7 @@ pub enum Step {
     Sleep(Nanos),
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Starts a rolling restart or replacement. Its event stays pending until the last batch.
     pub(super) fn begin_rollout(&mut self, occurrence: Occurrence) {
         self.lan.kernel.metrics.open_changes.expect(occurrence.entry);
@@ -44,7 +43,8 @@ impl<W: Watch> Simulation<'_, W> {
                 let mut old = self.record_running_targets(occurrence, who, "rolling-replace");
                 old.retain(|slot| !with.contains(*slot));
                 self.sort_by_role(&mut old, *last);
-                let new: Vec<Slot> = with.iter().filter(|&slot| !self.is_running(slot)).collect();
+                let new: Vec<Slot> =
+                    with.iter().filter(|&slot| !self.lan.is_running(slot)).collect();
                 if new.len() < old.len() {
                     self.script.unfinished.insert(occurrence.entry);
                 }
@@ -95,7 +95,7 @@ impl<W: Watch> Simulation<'_, W> {
             }
             let is_blocked = match step {
                 Step::AwaitReady(slot, wait) => !self.is_ready(slot, wait),
-                Step::AwaitStopped(slot) => self.is_running(slot),
+                Step::AwaitStopped(slot) => self.lan.is_running(slot),
                 Step::Start(_) | Step::Stop(..) | Step::Sleep(_) => false,
             };
             let delay = match step {
@@ -106,9 +106,9 @@ impl<W: Watch> Simulation<'_, W> {
                     self.start_and_join(occurrence, slot);
                     continue;
                 }
-                Step::Stop(slot, leaves) if self.is_running(slot) => {
+                Step::Stop(slot, leaves) if self.lan.is_running(slot) => {
                     if leaves {
-                        self.leave(occurrence, slot, self.default_leave_timeout(slot), 0);
+                        self.leave(occurrence, slot, self.lan.default_leave_timeout(slot), 0);
                     } else {
                         self.kill(occurrence, slot, CrashKind::Host);
                     }
@@ -143,7 +143,7 @@ impl<W: Watch> Simulation<'_, W> {
         for &slot in &batch {
             if *leave {
                 self.await_start(occurrence, slot);
-                let timeout = self.default_leave_timeout(slot);
+                let timeout = self.lan.default_leave_timeout(slot);
                 self.leave(occurrence, slot, timeout, 0);
             } else {
                 self.stop(slot, CrashKind::Process);

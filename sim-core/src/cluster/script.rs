@@ -30,7 +30,7 @@ use crate::{
         RepeatLimit, RestartOptions, Selector, SlotSet, Wait, When,
     },
     pool::{cluster_ref, start::purpose},
-    watch::{NodeFault, Watch},
+    watch::{self, NodeFault, emit},
 };
 
 /// A unique task number.
@@ -241,7 +241,7 @@ impl Script {
     }
 }
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Schedules a task.
     pub(super) fn schedule(&mut self, at: Time, task: Task) {
         let rank = match task {
@@ -278,7 +278,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Returns the RNG for a timeline event. `part` separates draws for different purposes and may
     /// use bits 0 to 24 and bits 40 and up. The event index uses the bits in between, which allows
     /// 32,768 events; a scenario has at most 10,000.
-    pub(super) fn entry_rng(&self, entry: EntryIndex, part: u64) -> impl Rng + use<W> {
+    pub(super) fn entry_rng(&self, entry: EntryIndex, part: u64) -> impl Rng + use<> {
         let entry = u64::from(entry);
         let entry = (entry & 0xff) << 32 | entry >> 8 << 25;
         chacha(self.seed, purpose::ENTRIES + entry + part)
@@ -303,7 +303,7 @@ impl<W: Watch> Simulation<'_, W> {
             | Task::Control { .. }
             | Task::Alert(..)
             | Task::ExpectNotification(..) => false,
-            Task::Join { slot, .. } => !self.is_running(slot),
+            Task::Join { slot, .. } => !self.lan.is_running(slot),
             Task::Restart { slot, occurrence } => self.script.is_start_due(slot, occurrence),
             Task::RestartBatch { ref rest, .. } => rest.iter().any(|&slot| self.is_active(slot)),
             Task::JoinAtNewAddress { .. } => true,
@@ -326,7 +326,7 @@ impl<W: Watch> Simulation<'_, W> {
                 self.update_reachability(Some(occurrence));
             }
             Task::Join { slot, ticker_age } => {
-                if !self.is_running(slot) {
+                if !self.lan.is_running(slot) {
                     self.start_process_as(slot, ProcessStart { incarnation: 1, ticker_age });
                 }
                 self.join_cluster(slot);
@@ -400,10 +400,10 @@ impl<W: Watch> Simulation<'_, W> {
     /// Joins the node on a slot as its timeline event specifies, starting it first if necessary. If
     /// the node is leaving, this is deferred until its process has stopped.
     pub(super) fn start_and_join(&mut self, occurrence: Occurrence, slot: Slot) {
-        if self.is_real(slot) {
+        if self.lan.is_real(slot) {
             return;
         }
-        if self.is_running(slot) && !self.is_active(slot) {
+        if self.lan.is_running(slot) && !self.is_active(slot) {
             return self.await_start(occurrence, slot);
         }
         let action = &self.plan.timeline[occurrence.entry as usize].action;
@@ -415,12 +415,12 @@ impl<W: Watch> Simulation<'_, W> {
         };
         let member = |slot: Slot| self.lan.kernel.hosts[slot.index()].member();
         let keeps_name =
-            self.is_running(slot) && name_of.is_some_and(|other| member(other) != member(slot));
+            self.lan.is_running(slot) && name_of.is_some_and(|other| member(other) != member(slot));
         if keeps_name || address_of.is_some_and(|other| !self.take_address_of(slot, other)) {
             let cluster = cluster_ref!(self.lan);
             return self.lan.kernel.metrics.record_refused_join(slot, &cluster);
         }
-        let starts = !self.is_running(slot);
+        let starts = !self.lan.is_running(slot);
         if starts {
             if let Some(other) = node_id_of {
                 self.with_programs(|programs, _| programs.copy_id(slot, other));
@@ -548,7 +548,7 @@ impl<W: Watch> Simulation<'_, W> {
         slots: &[Slot],
     ) {
         let entry = &self.plan.timeline[occurrence.entry as usize];
-        self.lan.watch.script(self.lan.kernel.now, &entry.id, verb, slots);
+        emit!(self.lan, watch::Event::Script { entry: &entry.id, action: verb, slots });
         let cluster = cluster_ref!(self.lan);
         self.lan.kernel.metrics.record_action(occurrence, verb, slots, &cluster);
     }
@@ -559,11 +559,8 @@ impl<W: Watch> Simulation<'_, W> {
         Occurrence { entry, nth }: Occurrence,
         slots: &[Slot],
     ) {
-        self.lan.watch.script_continued(
-            self.lan.kernel.now,
-            (&self.plan.timeline[entry as usize].id, nth),
-            slots,
-        );
+        let occurrence = (self.plan.timeline[entry as usize].id.as_str(), nth);
+        emit!(self.lan, watch::Event::ScriptContinued { occurrence, slots });
     }
 
     /// Schedules the end of a fault, if its timeline event has a duration.
@@ -604,7 +601,7 @@ impl<W: Watch> Simulation<'_, W> {
             Action::Crash { who, kind } => {
                 let slots = self.select(occurrence, 0, who).into_iter();
                 let (running, others): (Vec<Slot>, Vec<Slot>) =
-                    slots.partition(|&slot| self.is_running(slot));
+                    slots.partition(|&slot| self.lan.is_running(slot));
                 self.record_action(occurrence, "crash", &running);
                 for slot in running {
                     self.kill(occurrence, slot, *kind);
@@ -618,7 +615,7 @@ impl<W: Watch> Simulation<'_, W> {
                 let slots = self.record_targets(occurrence, who, "restart");
                 self.record_start_request(&slots);
                 for slot in slots {
-                    if *delay > 0 && self.is_running(slot) {
+                    if *delay > 0 && self.lan.is_running(slot) {
                         self.stop(slot, CrashKind::Process);
                     }
                     self.start_later(occurrence, slot, *delay);
@@ -759,7 +756,7 @@ impl<W: Watch> Simulation<'_, W> {
             // A leaving process is not restarted.
             let live = live || !self.is_active(slot);
             self.lan.configure(slot, config, live);
-            if live && let Some(node) = self.node(slot) {
+            if live && let Some(node) = self.lan.node(slot) {
                 self.lan.report_attributes(slot, node.identity().attributes);
             }
             if !live {
@@ -843,7 +840,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// Ends a fault or condition that an occurrence imposed.
     fn end_fault(&mut self, occurrence: Occurrence, what: TemporaryFault) {
         let entry = &self.plan.timeline[occurrence.entry as usize];
-        self.lan.watch.script(self.lan.kernel.now, &entry.id, "end", &[]);
+        emit!(self.lan, watch::Event::ScriptEnded { entry: &entry.id });
         match what {
             TemporaryFault::Condition(id, refusing) => {
                 self.lan.kernel.net.remove(id);
@@ -908,7 +905,7 @@ impl<W: Watch> Simulation<'_, W> {
             self.start_and_join(occurrence, slot);
         }
         for slot in leave {
-            let timeout = self.default_leave_timeout(slot);
+            let timeout = self.lan.default_leave_timeout(slot);
             self.leave(occurrence, slot, timeout, 0);
         }
     }

@@ -8,10 +8,9 @@ use crate::{
     Slot,
     observe::Occurrence,
     plan::{Action, Candidates, EntryIndex, Pick, Selector, SerfAction},
-    watch::Watch,
 };
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Returns the slots chosen by an occurrence's selector number `part`, in ascending order.
     pub(super) fn select(
         &mut self,
@@ -34,7 +33,7 @@ impl<W: Watch> Simulation<'_, W> {
             self.script.unfinished.insert(entry);
         }
         if matches!(self.plan.timeline[entry as usize].action, Action::Restart { .. }) {
-            candidates.retain(|&slot| self.was_started(slot));
+            candidates.retain(|&slot| self.lan.was_started(slot));
         }
         let Some(pick) = selector.pick else {
             self.script.picks.entry((entry, part)).or_insert_with(|| candidates.clone());
@@ -77,14 +76,14 @@ impl<W: Watch> Simulation<'_, W> {
             }
         }
         match action {
-            Action::Join { .. } => pool.retain(|&slot| !self.is_running(slot)),
+            Action::Join { .. } => pool.retain(|&slot| !self.lan.is_running(slot)),
             // The operator uses a running node that is not itself being forced to leave.
             Action::Serf { what: SerfAction::ForceLeave { .. }, .. } if part == 1 => {
-                pool.retain(|slot| self.is_running(*slot) && !selected(0).contains(slot));
+                pool.retain(|slot| self.lan.is_running(*slot) && !selected(0).contains(slot));
             }
             // A node does not send to itself.
             Action::App { .. } if part == 1 => {
-                pool.retain(|slot| self.is_running(*slot) && *selected(0) != [*slot]);
+                pool.retain(|slot| self.lan.is_running(*slot) && *selected(0) != [*slot]);
             }
             Action::Restart { .. }
             | Action::Scale { .. }
@@ -99,19 +98,20 @@ impl<W: Watch> Simulation<'_, W> {
             | Action::Block { .. }
                 if !repick =>
             {
-                let runs = |slot: &Slot| self.is_running(*slot) || self.is_yet_to_start(*slot);
+                let runs =
+                    |slot: &Slot| self.lan.is_running(*slot) || self.lan.is_yet_to_start(*slot);
                 if pool.iter().any(runs) {
                     pool.retain(runs);
                 }
             }
-            _ => pool.retain(|&slot| self.is_running(slot)),
+            _ => pool.retain(|&slot| self.lan.is_running(slot)),
         }
     }
 
     /// Returns the running slots that an occurrence selects.
     pub(super) fn select_running(&mut self, occurrence: Occurrence, who: &Selector) -> Vec<Slot> {
         let mut slots = self.select(occurrence, 0, who);
-        slots.retain(|&s| self.is_running(s));
+        slots.retain(|&s| self.lan.is_running(s));
         slots
     }
 }

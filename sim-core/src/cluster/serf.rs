@@ -18,10 +18,9 @@ use crate::{
     observe::Occurrence,
     plan::{self, KeyOperation, Selector, SerfAction},
     pool::{cluster_ref, serf::measures::MessageKey},
-    watch::Watch,
 };
 
-impl<W: Watch> Simulation<'_, W> {
+impl Simulation<'_> {
     /// Interns a name and payload and returns their ID.
     pub(super) fn intern_body(&mut self, name: &str, payload: Option<&Vec<u8>>) -> MessageBodyId {
         let body = MessageBody { name: name.to_owned(), payload: payload.cloned() };
@@ -82,7 +81,9 @@ impl<W: Watch> Simulation<'_, W> {
                 let chosen = by.as_ref().map(|by| self.select(occurrence, 1, by));
                 let targets = slots.into_iter().filter_map(|slot| {
                     let agent = match &chosen {
-                        Some(chosen) => chosen.iter().copied().find(|&s| self.serf(s).is_some()),
+                        Some(chosen) => {
+                            chosen.iter().copied().find(|&s| self.lan.serf(s).is_some())
+                        }
                         None => self.default_force_leave_agent(slot),
                     };
                     Some((slot, agent?))
@@ -122,7 +123,7 @@ impl<W: Watch> Simulation<'_, W> {
     /// or leaving agent might not broadcast the leave, so it is used only as a last resort.
     fn default_force_leave_agent(&self, slot: Slot) -> Option<Slot> {
         let all = Slot::all(self.lan.kernel.hosts.len());
-        let mut others = all.filter(|&s| s != slot && self.serf(s).is_some());
+        let mut others = all.filter(|&s| s != slot && self.lan.serf(s).is_some());
         let is_able =
             |&s: &Slot| self.is_active(s) && !self.lan.kernel.hosts[s.index()].is_frozen();
         others.clone().find(is_able).or_else(|| others.next())
@@ -154,7 +155,7 @@ impl<W: Watch> Simulation<'_, W> {
     ) {
         // Start measuring before the call, because the sender receives its own event during the
         // call.
-        let Some(ltime) = self.serf(slot).map(|serf| serf.clocks()[1]) else { return };
+        let Some(ltime) = self.lan.serf(slot).map(|serf| serf.clocks()[1]) else { return };
         let cluster = cluster_ref!(self.lan);
         let key = MessageKey::Event(ltime, body);
         self.lan.kernel.metrics.begin_spread(occurrence, slot, key, &cluster);
@@ -192,7 +193,7 @@ impl<W: Watch> Simulation<'_, W> {
         set: &[(String, String)],
         delete: &[String],
     ) {
-        let Some(node) = self.node(slot) else { return };
+        let Some(node) = self.lan.node(slot) else { return };
         let meta = self.lan.world.interner.attributes(node.identity().attributes).meta;
         let old = self.lan.world.delegates.serf.payloads.tags(meta);
         let mut tags: BTreeMap<String, String> =

@@ -28,7 +28,6 @@ use crate::{
     Slot,
     arena::Block,
     queue::{Class, Event},
-    watch::Watch,
 };
 
 /// How many events ahead to prefetch the memory that an event will read.
@@ -42,7 +41,7 @@ const MAX_CACHED_HOSTS: usize = 2000;
 /// Average number of queued broadcasts per node above which queues count as long.
 const LONG_QUEUE: u64 = 8;
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Pops the next event before `until` from the queue or the probe timeout FIFO.
     #[inline]
     pub(super) fn next_event(&mut self, until: Time) -> Option<Event> {

@@ -34,12 +34,12 @@ use crate::{
     Slot,
     host::{HotState, NO_MEMBER},
 };
-use crate::{arena::Block, watch::Watch};
+use crate::{arena::Block, watch::Detail};
 
 /// A packet with more messages than this always goes to the node.
 const MAX_MESSAGES: usize = 8;
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Takes over the probe loop of the node on a slot if the node is otherwise idle.
     #[inline]
     pub(super) fn enter_idle(&mut self, slot: Slot) {
@@ -139,7 +139,7 @@ impl<W: Watch> Pool<'_, W> {
     #[inline]
     pub(super) fn consume_redundant_gossip(&mut self, slot: Slot, block: Block) -> bool {
         let host = &self.kernel.hosts[slot.index()];
-        if W::DETAILED || !host.hot.fast_path {
+        if self.watcher.wants(Detail::Packets) || !host.hot.fast_path {
             return false;
         }
         let words = self.kernel.arena.get(block);

@@ -3,7 +3,7 @@
 use wavetank_protocol::belief::{Belief, Interner, MemberId};
 
 use super::{Host, Pool};
-use crate::{Slot, watch::Watch};
+use crate::Slot;
 
 /// Audits run only when the effect count (see `digest.rs`) is a multiple of this value, because an
 /// audit reads every record in a node.
@@ -22,7 +22,7 @@ pub struct ResourceUse {
     pub push_pull_states: usize,
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Returns the interner for names, attributes and member states.
     pub fn interner(&self) -> &Interner {
         &self.world.interner

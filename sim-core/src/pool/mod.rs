@@ -25,19 +25,7 @@ macro_rules! cluster_ref {
     };
 }
 
-/// Builds the context (time and slot) for a watcher callback.
-macro_rules! event_context {
-    ($pool:expr, $slot:expr) => {
-        crate::watch::EventContext {
-            now: $pool.kernel.now,
-            slot: $slot,
-            interner: &$pool.world.interner,
-            payloads: &$pool.world.delegates.serf.payloads,
-        }
-    };
-}
-
-pub(crate) use {cluster_ref, event_context};
+pub(crate) use cluster_ref;
 
 mod addresses;
 pub(crate) mod delegate;
@@ -76,7 +64,7 @@ use crate::{
     plan::{EntryIndex, Plan},
     queue::{self, Class, Key},
     views::{NodeView, Views},
-    watch::Watch,
+    watch::{self, Detail, Watcher, emit},
 };
 
 use crate::host::{Clock, InboxItem};
@@ -162,7 +150,7 @@ const NOTICES: u64 = u64::MAX;
 
 /// A gossip pool, with its own event queue, network and metrics.
 #[derive(Debug)]
-pub struct Pool<'p, W> {
+pub struct Pool<'p> {
     plan: Cow<'p, Plan>,
     seed: u64,
     pub(crate) kernel: Kernel,
@@ -196,10 +184,10 @@ pub struct Pool<'p, W> {
     memory_limit: Option<MemoryLimit>,
     /// Whether nodes are audited periodically.
     audits: bool,
-    pub(crate) watch: W,
+    pub(crate) watcher: Watcher<'p>,
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Enables or disables periodic node audits. They are on by default when debug assertions are
     /// enabled.
     pub fn set_audits(&mut self, audits: bool) {
@@ -241,7 +229,7 @@ impl<W: Watch> Pool<'_, W> {
                 Class::Script if event.payload == NOTICES => return Pause::Notices,
                 Class::Script => return Pause::Task(event.payload as u32),
             }
-            if W::DETAILED {
+            if self.watcher.wants(Detail::Packets) {
                 self.report_log();
             }
             unchecked += 1;
@@ -283,11 +271,10 @@ impl<W: Watch> Pool<'_, W> {
     }
 
     /// Ends the run and returns the pool's outcome, with its lists in the order of `catalog`.
-    pub(crate) fn into_outcome(mut self, catalog: &[Metric]) -> (Outcome, W) {
+    pub(crate) fn into_outcome(mut self, catalog: &[Metric]) -> Outcome {
         self.finish_delegates();
         let (cluster, digest) = (cluster_ref!(self), &self.kernel.digest);
-        let outcome = self.kernel.metrics.finish(&self.plan, self.seed, digest, &cluster, catalog);
-        (outcome, self.watch)
+        self.kernel.metrics.finish(&self.plan, self.seed, digest, &cluster, catalog)
     }
 
     /// Returns the current simulated time.
@@ -324,14 +311,14 @@ impl<W: Watch> Pool<'_, W> {
     /// Recomputes reachability between slots after a network or host change. `ended` is the
     /// occurrence whose condition just ended, or that changed settings.
     pub(crate) fn update_reachability(&mut self, ended: Option<Occurrence>) {
-        self.watch.network(self.kernel.now, &self.kernel.net);
+        emit!(self, watch::Event::Network(&self.kernel.net));
         // Another condition may have started at the same instant.
         let ended = ended.or(self.ended_condition);
         let cluster = cluster_ref!(self);
         let map = self.kernel.metrics.update_reachability(ended, &cluster);
-        if let Some(map) = map.filter(|_| W::DETAILED) {
-            let (groups, apart) = map.disconnected();
-            self.watch.reachability(cluster.now, &groups, &apart);
+        if let Some(map) = map.filter(|_| self.watcher.wants(Detail::Packets)) {
+            let (sides, apart) = map.disconnected();
+            emit!(self, watch::Event::Reachability { sides: &sides, apart: &apart });
         }
     }
 
@@ -365,8 +352,7 @@ impl<W: Watch> Pool<'_, W> {
         if depth != host.queue_depth {
             host.queue_depth = depth;
             self.kernel.metrics.levels.queue_changed(slot, self.kernel.now, depth);
-            let context = event_context!(self, slot);
-            self.watch.queue(context, depth);
+            emit!(self, slot, watch::Event::Queue(depth));
         }
         self.schedule_wake(slot);
         if self.kernel.hosts[i].is_slow_or_drifting() {
@@ -376,11 +362,11 @@ impl<W: Watch> Pool<'_, W> {
             self.handle_events(slot);
         }
         self.after_delegate_call(slot);
-        if W::DETAILED {
+        if self.watcher.wants(Detail::Packets) {
             self.report_log();
         }
         self.free_closed_connections();
-        if !W::DETAILED {
+        if !self.watcher.wants(Detail::Packets) {
             self.enter_idle(slot);
         }
     }
@@ -389,7 +375,7 @@ impl<W: Watch> Pool<'_, W> {
     fn handle_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.pending_events);
         for event in events.drain(..) {
-            self.watch.event(event_context!(self, slot), &event);
+            emit!(self, slot, watch::Event::Swim(&event));
             self.handle_event(slot, event);
         }
         // Handling an event may have called another node, whose events were handled at that point.
@@ -446,9 +432,8 @@ impl<W: Watch> Pool<'_, W> {
             self.after_call(slot);
             return;
         }
-        if W::DETAILED {
-            let context = event_context!(self, slot);
-            self.watch.woke(context, node);
+        if self.watcher.wants(Detail::Packets) {
+            emit!(self, slot, watch::Event::Woke);
         }
         self.call(slot, Input::Wake);
     }
@@ -523,10 +508,11 @@ impl<W: Watch> Pool<'_, W> {
             None => counts.packets_unheard += 1,
             Some(_) => counts.packets_lost += 1,
         }
-        if W::DETAILED {
+        if self.watcher.wants(Detail::Packets) {
             let mut buffer = Vec::new();
             let (from, packet) = packet::decode(self.kernel.arena.get(block), &mut buffer);
-            self.watch.lost(event_context!(self, self.kernel.slot_at(from)), slot, &packet, why);
+            let event = watch::Event::Lost { to: slot, packet: &packet, why };
+            emit!(self, self.kernel.slot_at(from), event);
         }
     }
 
@@ -537,11 +523,12 @@ impl<W: Watch> Pool<'_, W> {
         let (from, packet) = packet::decode(words, &mut buffer);
         self.kernel.arena.free(block);
         self.kernel.record_effect(slot, EffectKind::Delivered, second, first);
-        if W::DETAILED {
-            let context = event_context!(self, slot);
-            self.watch.delivered(context, self.kernel.slot_at(from), &packet);
+        if self.watcher.wants(Detail::Packets) {
+            let event =
+                watch::Event::Delivered { from: self.kernel.slot_at(from), packet: &packet };
+            emit!(self, slot, event);
             if let Some(why) = self.config(slot).reject_reason(packet.envelope) {
-                self.watch.unreadable(context, Source::Packet(from), why);
+                emit!(self, slot, watch::Event::Unreadable { from: Source::Packet(from), why });
             }
         }
         self.call(slot, Input::Packet { from, packet });
@@ -596,25 +583,29 @@ impl<W: Watch> Pool<'_, W> {
         self.config(slot).envelope()
     }
 
+    /// Passes the packets and TCP steps that the kernel has logged to the watcher.
+    #[cold]
     pub(crate) fn report_log(&mut self) {
         let mut log = self.kernel.log.take().unwrap_or_default();
         for entry in log.drain(..) {
-            let context_at = |slot| event_context!(self, slot);
             match entry {
                 LogEntry::Sent((from, to), words, transit) => {
-                    let (context, mut buffer) = (context_at(from), Vec::new());
+                    let mut buffer = Vec::new();
                     let (_, packet) = packet::decode(&words, &mut buffer);
-                    self.watch.sent(context, to, &packet, transit);
+                    emit!(self, from, watch::Event::Sent { to, packet: &packet, transit });
                     if let Err(why) = transit.delay {
-                        self.watch.lost(context, to, &packet, Some(why));
+                        let event = watch::Event::Lost { to, packet: &packet, why: Some(why) };
+                        emit!(self, from, event);
                     }
                 }
                 LogEntry::Refused((from, to), words) => {
                     let mut buffer = Vec::new();
                     let (_, packet) = packet::decode(&words, &mut buffer);
-                    self.watch.refused(context_at(from), to, &packet);
+                    emit!(self, from, watch::Event::Refused { to, packet: &packet });
                 }
-                LogEntry::Stream((from, to), step) => self.watch.stream(context_at(from), to, step),
+                LogEntry::Stream((from, to), step) => {
+                    emit!(self, from, watch::Event::Stream { to, step });
+                }
             }
         }
         self.kernel.log = Some(log);

@@ -18,7 +18,7 @@ use crate::{
     host::{Clock, InboxItem, SlowPathReason},
     observe::{ChangeKind, Occurrence},
     plan::{CrashKind, RestartOptions},
-    watch::{NodeFault, Watch},
+    watch::{self, Detail, NodeFault, emit},
 };
 
 /// Mean number of packets that a resumed process reads before its gossip handler goroutine wakes up
@@ -40,7 +40,7 @@ pub struct History {
     leaving: FxHashMap<Slot, Time>,
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Returns whether a process is running on a slot.
     pub(crate) fn is_running(&self, slot: Slot) -> bool {
         self.kernel.hosts[slot.index()].is_running()
@@ -85,8 +85,7 @@ impl<W: Watch> Pool<'_, W> {
         self.end_unhealthy(slot);
         let member = self.kernel.hosts[i].member();
         self.kernel.record_effect(slot, EffectKind::Process, 0, u64::from(member.0));
-        let context = event_context!(self, slot);
-        self.watch.process(context, member, "stopped");
+        emit!(self, slot, watch::Event::Process { member, started: false });
         self.discard_waiting(slot, kind);
         let cluster = cluster_ref!(self);
         self.kernel.metrics.exclude_from_heals(slot, &cluster);
@@ -282,8 +281,8 @@ impl<W: Watch> Pool<'_, W> {
     /// Makes the node on a slot join the nodes at these addresses.
     pub(crate) fn join(&mut self, slot: Slot, addresses: &[AddressId]) {
         if !addresses.is_empty() {
-            if W::DETAILED {
-                self.watch.join_called(event_context!(self, slot), addresses);
+            if self.watcher.wants(Detail::Packets) {
+                emit!(self, slot, watch::Event::JoinCalled(addresses));
             }
             self.call_application(slot, ApplicationCall::Join(addresses));
         }
@@ -298,7 +297,7 @@ impl<W: Watch> Pool<'_, W> {
         self.kernel.metrics.left(slot, &cluster);
         self.kernel.metrics.keep_active_if_name_shared(slot, &cluster);
         self.history.leaving.insert(slot, self.kernel.now);
-        self.watch.leave_called(event_context!(self, slot));
+        emit!(self, slot, watch::Event::LeaveCalled);
         self.call_application(slot, ApplicationCall::Leave(timeout));
     }
 
@@ -374,16 +373,15 @@ impl<W: Watch> Pool<'_, W> {
 
     /// Notifies watchers that the attributes of the process on a slot have changed.
     pub(crate) fn report_attributes(&mut self, slot: Slot, attributes: AttributesId) {
-        let context = event_context!(self, slot);
         let config = &self.configs[usize::from(self.kernel.hosts[slot.index()].config())];
-        self.watch.process_info(context, attributes, config);
+        emit!(self, slot, watch::Event::ProcessInfo { attributes, config });
     }
 
     /// Records the start or end of a node fault.
     fn record_fault(&mut self, slot: Slot, fault: NodeFault, begins: bool) {
         let now = self.kernel.now;
         self.kernel.metrics.faults.set(slot, now, begins);
-        self.watch.node_fault(event_context!(self, slot), fault, begins);
+        emit!(self, slot, watch::Event::NodeFault { fault, begins });
     }
 
     /// Starts measuring the dissemination of a node's new attributes, before the node announces

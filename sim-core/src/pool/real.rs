@@ -20,7 +20,7 @@ use super::{
     packet,
     streams::{Connection, Flight},
 };
-use crate::{Slot, arena::Block, watch::Watch};
+use crate::{Slot, arena::Block};
 
 /// Identifies a TCP connection that a simulated node opened to a real agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +69,7 @@ pub struct RealAgents {
     accusations: FxHashSet<(Slot, BeliefId)>,
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Returns whether a slot is reserved for a real agent.
     #[inline]
     pub(crate) fn is_real(&self, slot: Slot) -> bool {
@@ -86,11 +86,6 @@ impl<W: Watch> Pool<'_, W> {
             serf_lists: &mut stores.views,
             coordinates: &mut stores.coordinates,
         }
-    }
-
-    /// Returns the run's watcher.
-    pub fn watcher(&mut self) -> &mut W {
-        &mut self.watch
     }
 
     /// Returns the slot that has, or most recently had, an address.

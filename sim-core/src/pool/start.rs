@@ -37,7 +37,7 @@ use crate::{
     plan::{Cluster, Group, Plan},
     queue::Queue,
     views::{NodeView, Views},
-    watch::Watch,
+    watch::{self, Detail, Watcher, emit},
 };
 
 /// Numbers of the run-wide RNG streams, by purpose. All are ChaCha streams except `EVALUATIONS`,
@@ -70,12 +70,12 @@ const DAY: Nanos = 86_400 * SECOND;
 static LENGTHS: LazyLock<Arc<MeasuredLengths>> = LazyLock::new(Arc::default);
 
 /// Creates a pool with all of its slots but no processes.
-pub fn empty_pool<W: Watch>(
-    owned_plan: Cow<'_, Plan>,
+pub fn empty_pool<'p>(
+    owned_plan: Cow<'p, Plan>,
     seed: u64,
-    watch: W,
+    watcher: Watcher<'p>,
     modes: ReferenceModes,
-) -> Pool<'_, W> {
+) -> Pool<'p> {
     let (plan, keys) = (&*owned_plan, RngKeys::new(seed));
     let slots = plan.cluster.slots();
     let mut interner = Interner::new(plan.cluster.address_bytes);
@@ -133,9 +133,9 @@ pub fn empty_pool<W: Watch>(
         closed_connections: Vec::new(),
         metrics,
         pending_events: Vec::new(),
-        delegates: DelegateStores::new(plan, modes, keys, W::DETAILED),
+        delegates: DelegateStores::new(plan, modes, keys, watcher.wants(Detail::Packets)),
         packet_buffer: Vec::new(),
-        log: W::DETAILED.then(Vec::new),
+        log: watcher.wants(Detail::Packets).then(Vec::new),
     };
     let mut views = Views::new(slots, modes.plain_views);
     let in_slot_order = members.iter().enumerate().all(|(slot, m)| m.index() == slot);
@@ -166,12 +166,12 @@ pub fn empty_pool<W: Watch>(
         ended_condition: None,
         memory_limit: None,
         audits: cfg!(debug_assertions),
-        watch,
+        watcher,
         plan: owned_plan,
     }
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Returns the attributes that the process on a slot announces on first start.
     pub(crate) fn initial_attributes(&mut self, slot: Slot) -> Attributes {
         if let Some(attributes) = self.delegate_attributes(slot) {
@@ -219,7 +219,7 @@ impl<W: Watch> Pool<'_, W> {
         host.set_presence(super::Presence::Running);
         let member = host.member();
         self.kernel.record_effect(slot, super::EffectKind::Process, 1, u64::from(member.0));
-        self.watch.process(event_context!(self, slot), member, "started");
+        emit!(self, slot, watch::Event::Process { member, started: true });
     }
 
     /// Starts a converged cluster, whose members are numbered from `first`. All nodes know each
@@ -261,7 +261,7 @@ impl<W: Watch> Pool<'_, W> {
             .collect();
         self.kernel.metrics.start_converged(&known, Time::ZERO);
         self.converge_apps(slots);
-        self.watch.converged(self.kernel.now, slots);
+        emit!(self, watch::Event::Converged(slots));
     }
 
     /// Returns the identity of the next process on a slot.
@@ -275,9 +275,8 @@ impl<W: Watch> Pool<'_, W> {
 
     /// Notifies watchers that a process has started.
     fn report_start(&mut self, slot: Slot, identity: Identity) {
-        let context = event_context!(self, slot);
-        self.watch.process(context, identity.me, "started");
-        if W::DETAILED {
+        emit!(self, slot, watch::Event::Process { member: identity.me, started: true });
+        if self.watcher.wants(Detail::Packets) {
             self.report_attributes(slot, identity.attributes);
         }
     }

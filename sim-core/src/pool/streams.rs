@@ -19,7 +19,7 @@ use super::{EffectKind, Pool, RealOutput};
 use crate::{
     Slot,
     host::{InboxItem, Presence},
-    watch::Watch,
+    watch::{self, Detail, emit},
 };
 
 /// The message that is in flight on a connection.
@@ -142,7 +142,7 @@ impl Connections {
     }
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Handles the arrival of a connection's in-flight message. `waited` is set if the message was
     /// queued at a paused process.
     pub(super) fn connection_step(&mut self, slot: Slot, id: u32, waited: bool) {
@@ -256,10 +256,9 @@ impl<W: Watch> Pool<'_, W> {
     /// Notifies the watcher that a process accepted a connection. A paused process accepts it when
     /// it reads the request.
     fn report_accepted(&mut self, slot: Slot, id: u32, c: &Connection) {
-        if W::DETAILED {
+        if self.watcher.wants(Detail::Packets) {
             let from = self.kernel.hosts[c.from.index()].address;
-            let context = event_context!(self, slot);
-            self.watch.accepted(context, id, from, c.token);
+            emit!(self, slot, watch::Event::Accepted { stream: id, from, token: c.token });
         }
     }
 
@@ -309,9 +308,8 @@ impl<W: Watch> Pool<'_, W> {
         // A real agent's label and key were checked when its request was decoded.
         let why =
             self.config(slot).reject_reason(self.envelope(from)).filter(|_| !self.is_real(from))?;
-        if W::DETAILED {
-            let context = event_context!(self, slot);
-            self.watch.unreadable(context, Source::Stream(stream), why);
+        if self.watcher.wants(Detail::Packets) {
+            emit!(self, slot, watch::Event::Unreadable { from: Source::Stream(stream), why });
         }
         Some(match (why, self.config(from).stream_reject_reason(self.envelope(slot))) {
             (RejectReason::Label(_), _) => StreamError::Closed,

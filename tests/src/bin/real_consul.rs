@@ -15,7 +15,7 @@ use rayon::prelude::*;
 use serde_json::json;
 use wavetank::Scenario;
 use wavetank_protocol::rng::{Rng, RngKeys};
-use wavetank_sim_core::{cluster::Simulation, watch::NoWatch};
+use wavetank_sim_core::cluster::Simulation;
 use wavetank_tests::{
     fidelity::{
         stats,
@@ -211,7 +211,7 @@ timeline:
         );
         let plan = Scenario::raw("real-consul", &text).check().map_err(|e| e.to_string())?.plan;
         let trial = |seed| {
-            let run = Simulation::run(&plan, seed, NoWatch).0;
+            let run = Simulation::run(&plan, seed);
             let time = run.samples.iter().find(|s| s.metric == "leader.election_time")?.value?;
             let curves = run.curves.iter().filter(|curve| curve.curve == "raft.term");
             let terms = stats::sorted(curves.flat_map(|c| &c.points).map(|point| Some(point.1)));

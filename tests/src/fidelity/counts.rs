@@ -11,7 +11,7 @@ use wavetank_sim_core::{
     observe::Counts,
     outcome::Outcome,
     plan::Plan,
-    watch::{EventContext, Watch},
+    watch::{self, EventContext, Watch},
 };
 
 use super::{
@@ -45,7 +45,23 @@ pub struct MembershipEvents {
 }
 
 impl Watch for MembershipEvents {
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Swim(event) => self.on_swim(context, event),
+            watch::Event::Script { action: verb, slots, .. } => match verb {
+                "partition" => {
+                    self.began.get_or_insert(context.now);
+                }
+                "pause" if self.paused.is_empty() => self.paused = slots.to_vec(),
+                _ => {}
+            },
+            _ => {}
+        }
+    }
+}
+
+impl MembershipEvents {
+    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         let &Event::BeliefChanged { member, old, new, .. } = event else { return };
         let (old, new) = (
             // A member that has been dead for a while is removed from the list.
@@ -59,16 +75,6 @@ impl Watch for MembershipEvents {
             self.deaths.push(event);
         } else if old.is_dead_or_left() && new == Status::Alive {
             self.joins.push(event);
-        }
-    }
-
-    fn script(&mut self, now: Time, _event: &str, verb: &'static str, slots: &[Slot]) {
-        match verb {
-            "partition" => {
-                self.began.get_or_insert(now);
-            }
-            "pause" if self.paused.is_empty() => self.paused = slots.to_vec(),
-            _ => {}
         }
     }
 }
@@ -93,11 +99,12 @@ pub struct Run {
 
 /// Runs a plan and discards the counts from before `begin`.
 pub fn run(plan: &Plan, seed: u64, begin: Time) -> Run {
-    let mut sim = Simulation::new(plan, seed, MembershipEvents::default());
+    let mut events = MembershipEvents::default();
+    let mut sim = Simulation::watched(plan, seed, &mut events);
     sim.advance(begin);
-    let before = *sim.counts();
+    let before = *sim.lan().counts();
     sim.advance(Time(plan.duration));
-    let (outcome, mut events) = sim.finish();
+    let outcome = sim.finish();
     events.deaths.retain(|d| d.at >= begin);
     Run { outcome, events, before }
 }

@@ -12,7 +12,7 @@ use wavetank_protocol::{
 };
 use wavetank_sim_core::{
     Slot,
-    watch::{EventContext, SerfStep, Watch},
+    watch::{self, EventContext, SerfStep, Watch},
 };
 
 /// A log line used to time a step.
@@ -61,14 +61,25 @@ fn query_number(payloads: &PayloadTable, params: QueryParamId) -> usize {
 }
 
 impl Watch for Logs {
-    fn event(&mut self, context: EventContext<'_>, event: &swim::Event) {
-        let &swim::Event::BeliefChanged { member, new, via, .. } = event else { return };
-        if via == Via::Own && context.interner.belief(new).status == Status::Suspect {
-            self.lines.push((context.now, context.slot.index(), LogLine::Suspects(member)));
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Swim(event) => {
+                let &swim::Event::BeliefChanged { member, new, via, .. } = event else { return };
+                if via == Via::Own && context.interner.belief(new).status == Status::Suspect {
+                    self.lines.push((context.now, context.slot.index(), LogLine::Suspects(member)));
+                }
+            }
+            watch::Event::Serf(step) => self.on_serf(context, step),
+            watch::Event::Script { entry: event, slots, .. } => {
+                self.begins.push((context.now, event.to_owned(), slots.to_vec()))
+            }
+            _ => {}
         }
     }
+}
 
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+impl Logs {
+    fn on_serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
         let (SerfStep::Event(event), payloads) = (step, context.payloads) else { return };
         let asked = |id: u32, queries: &[(u32, usize)]| {
             queries.iter().rfind(|q| q.0 == id).map_or(usize::MAX, |q| q.1)
@@ -98,10 +109,6 @@ impl Watch for Logs {
             _ => return,
         };
         self.lines.push((context.now, context.slot.index(), log));
-    }
-
-    fn script(&mut self, now: Time, event: &str, _verb: &'static str, slots: &[Slot]) {
-        self.begins.push((now, event.to_owned(), slots.to_vec()));
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use rayon::prelude::*;
 use wavetank_protocol::belief::MemberId;
 use wavetank_scenarios::{Overrides, Source, load};
-use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome, plan::Plan, watch::NoWatch};
+use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome, plan::Plan};
 
 use super::{
     logs::{LogLine, Logs},
@@ -177,9 +177,10 @@ impl Case {
             let seed = number * 1000 + cluster as u64 + 1;
             let trials = plan.timeline.iter().filter(|e| e.id.starts_with('t')).count();
             if self.trial.is_of_agents() {
-                return self.read_logs(&Simulation::run(plan, seed, Logs::default()).1, trials);
+                return self
+                    .read_logs(&Simulation::run_watched(plan, seed, Logs::default()).1, trials);
             }
-            self.read(&Simulation::run(plan, seed, NoWatch).0, trials)
+            self.read(&Simulation::run(plan, seed), trials)
         };
         plans.iter().enumerate().map(run).collect()
     }

@@ -3,7 +3,7 @@
 use rayon::prelude::*;
 use wavetank::Scenario;
 use wavetank_config_files::{File, Pool, Product, import};
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::NoWatch};
+use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
 
 use super::case::{
     Alerts, Case, Found, GOSSIP_INTERVAL, LATE, PATIENCE, READY, SILENCES, configuration,
@@ -54,7 +54,7 @@ pub fn runs(case: &Case, version: &str, seeds: u64) -> Result<Vec<Found>, String
     let scenario = Scenario::raw("real-alertmanager", &scenario(case, release(version)))
         .with_config(&imported);
     let plan = scenario.check().map_err(|problems| problems.to_string())?.plan;
-    let run = |seed| found(case, &Simulation::run(&plan, seed, NoWatch).0);
+    let run = |seed| found(case, &Simulation::run(&plan, seed));
     Ok((1..=seeds).into_par_iter().map(run).collect())
 }
 

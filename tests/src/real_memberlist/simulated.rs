@@ -203,10 +203,10 @@ fn scenario(cell: &Cell, begin: u32) -> String {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_protocol::{message::Packet, swim::Event};
+    use wavetank_protocol::swim::Event;
     use wavetank_sim_core::{
         cluster::Simulation,
-        watch::{EventContext, Transit, Watch},
+        watch::{self, Detail, EventContext, Watch},
     };
 
     use super::*;
@@ -220,17 +220,23 @@ mod tests {
     }
 
     impl Watch for Refutations {
-        const DETAILED: bool = true;
-
-        fn event(&mut self, context: EventContext<'_>, event: &Event) {
-            if matches!(event, Event::Refuted { .. }) {
-                self.last = Some((context.now, context.slot));
-                self.count += 1;
-            }
+        fn detail(&self) -> Detail {
+            Detail::Packets
         }
 
-        fn sent(&mut self, context: EventContext<'_>, _to: Slot, _packet: &Packet<'_>, _: Transit) {
-            self.packets_after += u32::from(self.last == Some((context.now, context.slot)));
+        fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+            match event {
+                watch::Event::Swim(event) => {
+                    if matches!(event, Event::Refuted { .. }) {
+                        self.last = Some((context.now, context.slot));
+                        self.count += 1;
+                    }
+                }
+                watch::Event::Sent { .. } => {
+                    self.packets_after += u32::from(self.last == Some((context.now, context.slot)))
+                }
+                _ => {}
+            }
         }
     }
 
@@ -245,10 +251,11 @@ mod tests {
                 ..Cell::default()
             };
             let plan = Simulated::new(&cell).plan;
-            let mut simulation = Simulation::new(&plan, 1, Refutations::default());
+            let mut refutations = Refutations::default();
+            let mut simulation = Simulation::watched(&plan, 1, &mut refutations);
             // Stop before any reply to the resumed nodes arrives.
             simulation.advance(Time(u64::from(BEGIN + 8) * SECOND + 1));
-            let (_, refutations) = simulation.finish();
+            simulation.finish();
             assert!(refutations.count > 0);
             refutations.packets_after
         };

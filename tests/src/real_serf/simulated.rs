@@ -122,7 +122,7 @@ fn member(who: usize) -> MemberId {
 }
 
 fn run(plan: &Plan, seed: u64) -> Record {
-    let (_, logs) = Simulation::run(plan, seed, Logs::default());
+    let (_, logs) = Simulation::run_watched(plan, seed, Logs::default());
     let mut record = Record::default();
     let none = |step: &Step| vec![None; step.columns.len()];
     let mut push = |step: &Step, id: String, read: &dyn Fn(Time) -> Vec<Option<f64>>| {

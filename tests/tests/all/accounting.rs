@@ -10,7 +10,6 @@ use rayon::prelude::*;
 use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_sim_core::{
     cluster::Simulation, consul::STAGES, expectation::Tally, metrics::FAMILIES, outcome::Outcome,
-    watch::NoWatch,
 };
 use wavetank_tests::recount::campaign::Campaign;
 
@@ -38,7 +37,7 @@ fn scale() -> u64 {
 
 fn run(text: &str) -> Outcome {
     let plan = plan(text);
-    Simulation::run(&plan, plan.seed, NoWatch).0
+    Simulation::run(&plan, plan.seed)
 }
 
 /// Appends an event to the timeline, so that the random draws of the other events do not change.

@@ -6,7 +6,7 @@ use wavetank_protocol::{
     raft::PlantedBug,
     rng::{Rng, chacha},
 };
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::NoWatch};
+use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
 
 use crate::common::plan_of;
 
@@ -25,7 +25,7 @@ pub struct Runs(pub Vec<Outcome>);
 
 fn runs(cluster: &str, duration: &str, timeline: &[&str], seeds: u64) -> Runs {
     let plan = plan_of(cluster, "latency: 100us", duration, timeline);
-    Runs((1..=seeds).map(|seed| Simulation::run(&plan, seed, NoWatch).0).collect())
+    Runs((1..=seeds).map(|seed| Simulation::run(&plan, seed)).collect())
 }
 
 /// Runs three servers without clients.
@@ -640,7 +640,7 @@ fn random_faults(seed: u64, bug: Option<PlantedBug>) -> Result<(), String> {
     let timeline: Vec<&str> = timeline.iter().map(String::as_str).collect();
     let mut plan = plan_of(&cluster, "latency: 1ms", "3m", &timeline);
     plan.cluster.servers.as_mut().expect("servers").config.raft.planted_bug = bug;
-    let run = Simulation::run(&plan, seed, NoWatch).0;
+    let run = Simulation::run(&plan, seed);
     let problem = match (count(&run, "raft.violations"), has_leader(&run) || leaves) {
         (0, true) => return Ok(()),
         (0, false) => "no leader",

@@ -2,7 +2,7 @@
 //! reports. `docs/accuracy.md` describes the measurements.
 
 use rayon::prelude::*;
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::NoWatch};
+use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
 
 use crate::{
     common::{plan, text},
@@ -16,7 +16,7 @@ fn runs(others: u32, sections: &str, duration: &str, timeline: &[&str], seeds: u
          groups: [{{name: s, nodes: 3}}, {{name: c, nodes: 1}}, {{name: app, nodes: {others}}}]"
     );
     let plan = plan(&(text(&cluster, "latency: 100us", duration, timeline) + sections));
-    Runs((1..=seeds).into_par_iter().map(|seed| Simulation::run(&plan, seed, NoWatch).0).collect())
+    Runs((1..=seeds).into_par_iter().map(|seed| Simulation::run(&plan, seed)).collect())
 }
 
 /// Returns the sections for a service with this check on all `app` nodes. `c-0` queries it.

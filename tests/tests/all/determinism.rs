@@ -3,17 +3,17 @@
 
 use crate::common;
 
-use common::plan_of;
+use common::{EventCounter, plan_of};
 use rayon::prelude::*;
 use wavetank_protocol::{Time, message::Packet, rng::RngKeys, swim::Event};
 use wavetank_reports::{Format, RenderOptions, Report, ScenarioInfo, render};
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
-    net::{Delivery, DropReason, Net},
+    net::{Delivery, Net},
     outcome::Outcome,
     plan::Plan,
-    watch::{EventContext, NoWatch, StreamStep, Transit, Watch},
+    watch::{self, Detail, EventContext, Watch},
 };
 
 /// Returns scenarios that together exercise most features.
@@ -83,7 +83,7 @@ fn busy() -> Vec<(&'static str, Plan)> {
 }
 
 fn run(plan: &Plan, seed: u64) -> Outcome {
-    Simulation::run(plan, seed, NoWatch).0
+    Simulation::run(plan, seed)
 }
 
 /// Lists the fields in which two outcomes differ.
@@ -148,15 +148,26 @@ fn runs_are_identical_on_any_number_of_threads() {
 fn stepping_or_watching_does_not_change_a_run() {
     for (name, plan) in busy() {
         let whole = run(&plan, 3);
-        let mut sim = Simulation::new(&plan, 3, NoWatch);
+        let mut sim = Simulation::new(&plan, 3);
         for part in 1..=1000 {
             sim.advance(Time(plan.duration * part / 1000));
         }
-        let parts = sim.finish().0;
+        let parts = sim.finish();
         assert!(parts == whole, "{name}, in parts: {}", differing(&parts, &whole));
-        let (watched, histories) = Simulation::run(&plan, 3, SlotHistories::default());
+        let (watched, histories) = Simulation::run_watched(&plan, 3, SlotHistories::default());
         assert!(!histories.effects.is_empty());
         assert!(watched == whole, "{name}, watched: {}", differing(&watched, &whole));
+        let mut received = Vec::new();
+        for detail in [Detail::None, Detail::Events, Detail::Messages, Detail::Packets] {
+            let (watched, counter) = Simulation::run_watched(&plan, 3, EventCounter::new(detail));
+            assert!(watched == whole, "{name}, {detail:?}: {}", differing(&watched, &whole));
+            received.push(counter.events);
+        }
+        let [none, events, messages, packets] = received[..] else { unreachable!() };
+        assert!(
+            none == 0 && 0 < events && events <= messages && messages < packets,
+            "{received:?}"
+        );
     }
 }
 
@@ -198,44 +209,41 @@ fn content(context: EventContext<'_>, packet: &Packet<'_>) -> String {
 }
 
 impl Watch for SlotHistories {
-    const DETAILED: bool = true;
-
-    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, _: Transit) {
-        self.note(context, format!("sent to {to}: {}", content(context, packet)));
+    fn detail(&self) -> Detail {
+        Detail::Packets
     }
 
-    fn delivered(&mut self, context: EventContext<'_>, from: Slot, packet: &Packet<'_>) {
-        self.note(context, format!("from {from}: {}", content(context, packet)));
-    }
-
-    fn lost(
-        &mut self,
-        context: EventContext<'_>,
-        to: Slot,
-        _: &Packet<'_>,
-        why: Option<DropReason>,
-    ) {
-        self.note(context, format!("lost to {to}: {why:?}"));
-    }
-
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
-        let what = match event {
-            Event::BeliefChanged { old, new, from, via, .. } => {
-                let content = |id| {
-                    let b = context.interner.belief(id);
-                    let a = context.interner.attributes(b.attributes);
-                    (b.member, b.status, b.incarnation, a.address, a.meta_len)
-                };
-                format!("{:?} {:?} {from:?} {via:?}", old.map(content), content(*new))
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Sent { to, packet, .. } => {
+                self.note(context, format!("sent to {to}: {}", content(context, packet)))
             }
-            Event::Reaped { member, .. } => format!("reaped {member:?}"),
-            other => format!("{other:?}"),
-        };
-        self.note(context, what);
-    }
-
-    fn stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
-        self.note(context, format!("stream to {to}: {step:?}"));
+            watch::Event::Delivered { from, packet } => {
+                self.note(context, format!("from {from}: {}", content(context, packet)))
+            }
+            watch::Event::Lost { to, why, .. } => {
+                self.note(context, format!("lost to {to}: {why:?}"))
+            }
+            watch::Event::Swim(event) => {
+                let what = match event {
+                    Event::BeliefChanged { old, new, from, via, .. } => {
+                        let content = |id| {
+                            let b = context.interner.belief(id);
+                            let a = context.interner.attributes(b.attributes);
+                            (b.member, b.status, b.incarnation, a.address, a.meta_len)
+                        };
+                        format!("{:?} {:?} {from:?} {via:?}", old.map(content), content(*new))
+                    }
+                    Event::Reaped { member, .. } => format!("reaped {member:?}"),
+                    other => format!("{other:?}"),
+                };
+                self.note(context, what);
+            }
+            watch::Event::Stream { to, step } => {
+                self.note(context, format!("stream to {to}: {step:?}"))
+            }
+            _ => {}
+        }
     }
 }
 
@@ -260,7 +268,7 @@ fn a_fault_does_not_affect_unconnected_nodes() {
         let mut timeline = vec![apart, "at: 9s, crash: {nodes: {group: a, pick: 1}}", last];
         timeline.extend(fault);
         let plan = plan_of(cluster, network, "40s", &timeline);
-        Simulation::run(&plan, 5, SlotHistories::default()).1.effects
+        Simulation::run_watched(&plan, 5, SlotHistories::default()).1.effects
     };
     let without = watched(None);
     let busy: Vec<usize> = without[..8].iter().map(Vec::len).collect();
@@ -327,8 +335,12 @@ fn packet_loss_does_not_change_latencies() {
 struct Verbs(Vec<&'static str>);
 
 impl Watch for Verbs {
-    fn script(&mut self, _now: Time, _entry: &str, verb: &'static str, _slots: &[Slot]) {
-        self.0.push(verb);
+    fn event(&mut self, _: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Script { action, .. } => self.0.push(action),
+            watch::Event::ScriptEnded { .. } => self.0.push("end"),
+            _ => {}
+        }
     }
 }
 
@@ -337,7 +349,7 @@ fn simultaneous_events_run_in_the_same_order_each_time() {
     let loss = "at: 10s, every: 10s, for: 5s, loss: 50%";
     let update = "at: 10s, every: 10s, update: {nodes: node-3, meta_bytes: 64}";
     let plan = plan_of("nodes: 6", "latency: 1ms", "36s", &[loss, update]);
-    let verbs = Simulation::run(&plan, 1, Verbs::default()).1.0;
+    let verbs = Simulation::run_watched(&plan, 1, Verbs::default()).1.0;
     assert_eq!(verbs, ["loss", "update", "end"].repeat(3));
 }
 

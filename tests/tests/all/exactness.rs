@@ -9,16 +9,16 @@ use crate::settings;
 
 use std::time::Instant;
 
-use common::plan;
+use common::{EventCounter, plan};
 use proptest::{prelude::*, test_runner::TestRunner};
 use rayon::prelude::*;
 use wavetank::strategies::{self, Cluster, Fault};
 use wavetank_protocol::Time;
 use wavetank_scenarios::{Overrides, Source, library, load};
 use wavetank_sim_core::{
-    cluster::{ReferenceModes, Simulation},
+    cluster::{ReferenceModes, Setup, Simulation},
     plan::Plan,
-    watch::{NoWatch, Watch},
+    watch::Detail,
 };
 
 /// The reference implementations, separately and combined.
@@ -45,23 +45,16 @@ fn shorten(plan: &mut Plan, nodes: u32) {
 }
 
 fn digest(modes: ReferenceModes, plan: &Plan, seed: u64) -> String {
-    let mut sim = Simulation::with(modes, plan, seed, NoWatch);
+    let mut sim = Simulation::with(plan, seed, Setup { modes, ..Setup::default() });
     sim.advance(Time(plan.duration));
-    sim.finish().0.digest
-}
-
-/// Watches every packet, so that no node is made idle.
-struct PacketWatcher;
-
-impl Watch for PacketWatcher {
-    const DETAILED: bool = true;
+    sim.finish().digest
 }
 
 /// Describes how the history changes with a watcher or a reference implementation. Returns `None`
 /// if it does not change.
 fn difference(plan: &Plan, seed: u64) -> Option<String> {
-    let (watched, _) = Simulation::run(plan, seed, PacketWatcher);
-    let (alone, _) = Simulation::run(plan, seed, NoWatch);
+    let (watched, _) = Simulation::run_watched(plan, seed, EventCounter::new(Detail::Packets));
+    let alone = Simulation::run(plan, seed);
     if alone != watched {
         return Some(format!("watched: {} effects, not {}", watched.effects, alone.effects));
     }

@@ -9,9 +9,8 @@ use common::{plan, text};
 use proptest::prelude::*;
 use wavetank_protocol::{Config, Time, formulas, time::SECOND};
 use wavetank_sim_core::{
-    cluster::{ReferenceModes, Simulation},
+    cluster::{ReferenceModes, Setup, Simulation},
     plan::Plan,
-    watch::NoWatch,
 };
 use wavetank_tests::checkers::{HistoryChecker, check_counters, converged};
 
@@ -167,17 +166,18 @@ fn rough_case() -> impl Strategy<Value = Case> {
 /// Runs a case under a history checker and audits the simulation once a second.
 fn run_checked(plan: &Plan, seed: u64) -> Result<BTreeSet<String>, String> {
     let slots = plan.cluster.slots();
-    let mut sim = Simulation::new(plan, seed, HistoryChecker::new(plan));
+    let mut checker = HistoryChecker::new(plan);
+    let mut sim = Simulation::watched(plan, seed, &mut checker);
     for second in 1..=plan.duration.div_ceil(SECOND) {
         sim.advance(Time((second * SECOND).min(plan.duration)));
-        sim.audit()?;
-        let held = sim.resource_use();
+        sim.lan_mut().audit()?;
+        let held = sim.lan().resource_use();
         if held.connections > 4 * slots as usize || held.push_pull_states > 2 * held.connections {
             return Err(format!("at {} ns too much is held: {held:?}", sim.now()));
         }
     }
-    let held = sim.resource_use();
-    let (outcome, checker) = sim.finish();
+    let held = sim.lan().resource_use();
+    let outcome = sim.finish();
     if let Some(first) = checker.violations.first() {
         return Err(first.clone());
     }
@@ -193,7 +193,7 @@ fn run_checked(plan: &Plan, seed: u64) -> Result<BTreeSet<String>, String> {
     if accounted_for < sent || accounted_for > sent && !copies {
         return Err(format!("{sent} packets were sent, {accounted_for} accounted for"));
     }
-    let again = Simulation::run(plan, seed, NoWatch).0;
+    let again = Simulation::run(plan, seed);
     if again != outcome {
         return Err("the outcome differs without a watcher".to_owned());
     }
@@ -209,9 +209,9 @@ proptest! {
         run_checked(&plan, case.seed).map_err(TestCaseError::fail)?;
         // The reference implementations must produce the same history.
         let history = |modes| {
-            let mut sim = Simulation::with(modes, &plan, case.seed, NoWatch);
+            let mut sim = Simulation::with(&plan, case.seed, Setup { modes, ..Setup::default() });
             sim.advance(Time(plan.duration));
-            sim.finish().0.digest
+            sim.finish().digest
         };
         let plain = ReferenceModes { plain_views: true, plain_queue: true };
         prop_assert_eq!(history(ReferenceModes::default()), history(plain));
@@ -293,7 +293,8 @@ fn recovers(plan: &Plan, seed: u64) -> Option<Result<u64, String>> {
     let slots = plan.cluster.slots();
     let end = Time(u64::from(FAULTS_END) * 1_000_000);
     let due = end + recovery(&plan.cluster.configs[0], slots);
-    let mut sim = Simulation::new(plan, seed, HistoryChecker::new(plan));
+    let mut checker = HistoryChecker::new(plan);
+    let mut sim = Simulation::watched(plan, seed, &mut checker);
     sim.advance(end);
     let mut converged_at = None;
     while sim.now() < due + 5 * SECOND {
@@ -301,7 +302,8 @@ fn recovers(plan: &Plan, seed: u64) -> Option<Result<u64, String>> {
         match (converged(&sim, slots), converged_at) {
             (Ok(()), None) => converged_at = Some(sim.now()),
             (Err(why), _) if sim.now() >= due => {
-                let joins = sim.finish().1.joins;
+                drop(sim);
+                let joins = checker.joins;
                 return joins.values().all(|successes| *successes > 0).then_some(Err(why));
             }
             (Err(_), Some(_)) => converged_at = None,

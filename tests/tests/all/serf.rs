@@ -22,7 +22,7 @@ use wavetank_protocol::{
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
-    watch::{EventContext, NoWatch, SerfStep, Watch},
+    watch::{self, Detail, EventContext, SerfStep, Watch},
 };
 
 /// Records all events that Serf nodes emit.
@@ -30,7 +30,8 @@ use wavetank_sim_core::{
 struct SerfEvents(Vec<Event>);
 
 impl Watch for SerfEvents {
-    fn serf(&mut self, _: EventContext<'_>, step: SerfStep<'_>) {
+    fn event(&mut self, _: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Serf(step) = event else { return };
         if let SerfStep::Event(event) = step {
             self.0.push(*event);
         }
@@ -48,7 +49,8 @@ impl SerfEvents {
 struct FirstReconnects(BTreeMap<Slot, u64>);
 
 impl Watch for FirstReconnects {
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Serf(step) = event else { return };
         if let SerfStep::Event(Event::Reconnecting { .. } | Event::ForgoingReconnect) = step {
             self.0.entry(context.slot).or_insert(context.now.since_start());
         }
@@ -63,9 +65,12 @@ struct Accused {
 }
 
 impl Watch for Accused {
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn event(&mut self, context: EventContext<'_>, event: &swim::Event) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Swim(event) = event else { return };
         let is_suspect = |new| context.interner.belief(new).status == swim_belief::Status::Suspect;
         match *event {
             swim::Event::Probed { .. } if context.slot == Slot(0) => self.probes += 1,
@@ -89,7 +94,7 @@ fn surprise_27_an_isolated_node_keeps_its_peers_alive() {
         let cluster = format!("preset: serf-lan, nodes: 8, compat: {compat}, {config}");
         let down = "at: 5s, for: 20s, block: {nodes: node-0, protocol: udp, refused: true}";
         let plan = plan_of(&cluster, "latency: 1ms", "25s", &[down]);
-        let (_, accused) = Simulation::run(&plan, 1, Accused::default());
+        let (_, accused) = Simulation::run_watched(&plan, 1, Accused::default());
         assert!(accused.probes > 6, "{compat}: {accused:?}");
         assert_eq!(accused.suspects > 0, accuses, "{compat}: {accused:?}");
     }
@@ -106,7 +111,8 @@ fn nodes_started_together_reconnect_at_the_same_time() {
     );
     let mut in_later_half = 0;
     for seed in 1..=20 {
-        let (_, FirstReconnects(times)) = Simulation::run(&plan, seed, FirstReconnects::default());
+        let (_, FirstReconnects(times)) =
+            Simulation::run_watched(&plan, seed, FirstReconnects::default());
         assert_eq!(times.len(), 7, "{seed}: {times:?}");
         let first = times[&Slot(0)];
         for at in times.values() {
@@ -125,7 +131,7 @@ fn force_leave_is_issued_by_a_running_node() {
     let force = "at: 2s, force-leave: {nodes: node-3, by: {pick: 1}}";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "3s", &[crash, force]);
     for seed in 1..=20 {
-        let happened = Simulation::run(&plan, seed, SerfEvents::default()).0.happened;
+        let happened = Simulation::run_watched(&plan, seed, SerfEvents::default()).0.happened;
         assert_eq!(happened[1].nodes, ["node-3"], "seed {seed}");
     }
 }
@@ -137,9 +143,9 @@ fn force_leave_is_not_issued_by_a_paused_node() {
     let force = "at: 15s, force-leave: node-3";
     let timeline = ["at: 1s, crash: node-3", freeze, force];
     let plan = plan_of("preset: serf-lan, nodes: 5", "latency: 1ms", "20s", &timeline);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(18 * SECOND));
-    assert_eq!(sim.serf_members(Slot(2))[3].1.status, Status::Left);
+    assert_eq!(sim.lan().serf_members(Slot(2))[3].1.status, Status::Left);
 }
 
 /// A process that restarts under a new name leaves its old name behind as a failed member.
@@ -148,10 +154,10 @@ fn force_leave_targets_the_failed_name_after_a_rename() {
     let restart = "at: 1s, restart: {nodes: node-3, name: new}";
     let force = "at: 20s, force-leave: node-3";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "25s", &[restart, force]);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(25 * SECOND));
     let held: Vec<_> =
-        sim.serf_members(Slot(0)).into_iter().map(|(_, record)| record.status).collect();
+        sim.lan().serf_members(Slot(0)).into_iter().map(|(_, record)| record.status).collect();
     assert_eq!(held[3..], [Status::Left, Status::Alive]);
 }
 
@@ -162,7 +168,7 @@ fn a_join_does_not_read_the_snapshot() {
     let other = "at: 20s, restart: {nodes: node-1, state: snapshot}";
     let cluster = "preset: serf-lan, nodes: 5, config: {snapshot: true}";
     let plan = plan_of(cluster, "latency: 1ms", "30s", &[away[0], away[1], other]);
-    let (_, events) = Simulation::run(&plan, 1, SerfEvents::default());
+    let (_, events) = Simulation::run_watched(&plan, 1, SerfEvents::default());
     assert_eq!(events.count(|e| matches!(e, Event::Rejoined { .. })), 1, "only node-1");
 }
 
@@ -175,7 +181,7 @@ fn surprise_26_the_same_tags_may_encode_differently() {
             format!("preset: serf-lan, nodes: 6, tags: {{{tags}}}, quirks: {{tag_order: {order}}}");
         let again = "at: 5s, set-tags: {nodes: node-2, tags: {role: web}}";
         let plan = plan_of(&cluster, "latency: 1ms", "15s", &[again]);
-        let (_, events) = Simulation::run(&plan, seed, SerfEvents::default());
+        let (_, events) = Simulation::run_watched(&plan, seed, SerfEvents::default());
         events.count(|e| matches!(e, Event::Member { kind: MemberEvent::Update, .. }))
     };
     let seeds = 1..=12;
@@ -198,7 +204,7 @@ fn surprise_26_a_restart_may_change_the_tag_encoding() {
             format!("preset: serf-lan, nodes: 6, tags: {{{tags}}}, quirks: {{tag_order: {order}}}");
         let restart = "at: 5s, restart: {nodes: node-2, delay: 50ms}";
         let plan = plan_of(&cluster, "latency: 1ms", "15s", &[restart]);
-        let (_, events) = Simulation::run(&plan, seed, SerfEvents::default());
+        let (_, events) = Simulation::run_watched(&plan, seed, SerfEvents::default());
         events.count(|e| matches!(e, Event::Member { kind: MemberEvent::Update, .. }))
     };
     let with = |order| (1..=12).map(|seed| updates(order, seed)).collect::<Vec<_>>();
@@ -213,11 +219,11 @@ fn set_tags_keeps_the_meta_tag_of_an_update() {
     let update = "at: 1s, update: {nodes: node-0, meta_bytes: 60}";
     let set = "at: 2s, set-tags: {nodes: node-0, tags: {x: y}}";
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "9s", &[update, set]);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(9 * SECOND));
-    let held = sim.belief(Slot(1), MemberId(0)).unwrap();
-    let attributes = sim.interner().attributes(held.attributes);
-    let tags = sim.payloads().tags(attributes.meta).iter();
+    let held = sim.lan().belief(Slot(1), MemberId(0)).unwrap();
+    let attributes = sim.lan().interner().attributes(held.attributes);
+    let tags = sim.lan().payloads().tags(attributes.meta).iter();
     assert!(tags.map(|(name, _)| name).eq(["meta", "x"]));
     assert_eq!(attributes.meta_len, 64);
 }
@@ -232,12 +238,12 @@ fn an_update_without_a_size_keeps_the_current_size() {
     ] {
         let cluster = format!("{cluster}, nodes: 4");
         let plan = plan_of(&cluster, "latency: 1ms", "9s", &["at: 1s, update: node-0"]);
-        let mut sim = Simulation::new(&plan, 1, NoWatch);
-        let before = sim.belief(Slot(1), MemberId(0)).unwrap().attributes;
+        let mut sim = Simulation::new(&plan, 1);
+        let before = sim.lan().belief(Slot(1), MemberId(0)).unwrap().attributes;
         sim.advance(Time(9 * SECOND));
-        let after = sim.belief(Slot(1), MemberId(0)).unwrap().attributes;
+        let after = sim.lan().belief(Slot(1), MemberId(0)).unwrap().attributes;
         assert_ne!(before, after, "{cluster}");
-        assert_eq!(sim.interner().attributes(after).meta_len, expected, "{cluster}");
+        assert_eq!(sim.lan().interner().attributes(after).meta_len, expected, "{cluster}");
     }
 }
 
@@ -249,7 +255,7 @@ fn protocol_2_sends_only_the_role_tag() {
         let cluster = format!("preset: serf-lan, nodes: 4, tags: {{role: web}}, config: {config}");
         let change = format!("at: 1s, set-tags: {{nodes: node-0, tags: {{{tag}: db}}}}");
         let plan = plan_of(&cluster, "latency: 1ms", "9s", &[&change]);
-        let (_, events) = Simulation::run(&plan, 1, SerfEvents::default());
+        let (_, events) = Simulation::run_watched(&plan, 1, SerfEvents::default());
         let updates =
             events.count(|e| matches!(e, Event::Member { kind: MemberEvent::Update, .. }));
         assert_eq!(updates, everybody, "{tag} with version {version}");
@@ -261,7 +267,8 @@ fn protocol_2_sends_only_the_role_tag() {
 struct Keyrings(BTreeMap<Slot, (u64, u8)>);
 
 impl Watch for Keyrings {
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Serf(step) = event else { return };
         if let SerfStep::Event(&Event::Keyring { new }) = step {
             self.0.insert(context.slot, (new.keys, new.primary));
         }
@@ -275,7 +282,7 @@ fn key_rotations_run_in_sequence() {
     let to = |key| format!("at: 1s, rotate-key: {{nodes: node-0, key: {key}}}");
     let cluster = "preset: serf-lan, nodes: 4, encryption: v1";
     let plan = plan_of(cluster, "latency: 1ms", "60s", &[&to(1), &to(2)]);
-    let (_, rings) = Simulation::run(&plan, 1, Keyrings::default());
+    let (_, rings) = Simulation::run_watched(&plan, 1, Keyrings::default());
     assert_eq!(rings.0.into_values().collect::<Vec<_>>(), [(1 << 2, 2); 4]);
 }
 
@@ -291,9 +298,9 @@ fn surprise_23_a_name_conflict_is_resolved_by_majority() {
         let join = "at: 5s, join: {nodes: {group: c}, name_of: a-0, via: [a-0]}";
         let plan = plan_of(&cluster, "latency: 1ms", "60s", &[join]);
         for seed in 1..=3 {
-            let mut sim = Simulation::new(&plan, seed, SerfEvents::default());
+            let mut sim = Simulation::new(&plan, seed);
             sim.advance(Time(60 * SECOND));
-            let runs = |slot| sim.serf(Slot(slot)).is_some();
+            let runs = |slot| sim.lan().serf(Slot(slot)).is_some();
             assert!(!runs(nodes), "{nodes} nodes, seed {seed}: the newcomer has no majority");
             assert_eq!(runs(0), first_stays, "{nodes} nodes, seed {seed}");
         }
@@ -307,10 +314,10 @@ fn a_rejoin_without_name_of_uses_the_nodes_own_name() {
         "preset: serf-lan, groups: [{name: a, nodes: 4}, {name: c, nodes: 1, start: stopped}]";
     let joins = ["at: 1s, join: {nodes: c-0, name_of: a-0}", "at: 10s, join: c-0"];
     let plan = plan_of(cluster, "latency: 1ms", "20s", &joins);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(20 * SECOND));
-    let newcomer = sim.node(Slot(4)).expect("its name is unique").identity().me;
-    assert_eq!(sim.interner().name(newcomer), "c-0");
+    let newcomer = sim.lan().node(Slot(4)).expect("its name is unique").identity().me;
+    assert_eq!(sim.lan().interner().name(newcomer), "c-0");
 }
 
 /// With the local profile and fewer than ten agents, each agent sends an event only twice. Some
@@ -322,7 +329,7 @@ fn surprise_21_small_local_clusters_miss_events() {
     let missed = |preset: &str| {
         let cluster = format!("preset: {preset}, nodes: 8, config: {{push_pull_interval: 0s}}");
         let plan = plan_of(&cluster, "latency: 1ms", "215s", &[fire]);
-        let (_, events) = Simulation::run(&plan, 1, SerfEvents::default());
+        let (_, events) = Simulation::run_watched(&plan, 1, SerfEvents::default());
         200 * 8 - events.count(|e| matches!(e, Event::User { .. }))
     };
     let [local, lan] = ["serf-local", "serf-lan"].map(missed);
@@ -346,36 +353,43 @@ struct AgentChecker {
 }
 
 impl Watch for AgentChecker {
-    // Only detailed watchers receive process starts and stops.
-    const DETAILED: bool = true;
-
-    fn process(&mut self, context: EventContext<'_>, _name: MemberId, _what: &'static str) {
-        let slot = context.slot;
-        self.heard.retain(|h| h.0 != slot);
-        self.handled.retain(|h| h.0 != slot);
-        self.queries.retain(|h| h.0 != slot);
-        self.statuses.retain(|key, _| key.0 != slot);
+    fn detail(&self) -> Detail {
+        Detail::Packets
     }
 
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
-        let SerfStep::Event(event) = step else { return };
-        let slot = context.slot;
-        self.events += 1;
-        let is_wrong = match *event {
-            Event::User { ltime, body, .. } => !self.heard.insert((slot, ltime, body)),
-            Event::HandlerFinished(HandlerEvent::User(ltime, body)) => {
-                !self.handled.insert((slot, ltime, body))
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Process { .. } => {
+                let slot = context.slot;
+                self.heard.retain(|h| h.0 != slot);
+                self.handled.retain(|h| h.0 != slot);
+                self.queries.retain(|h| h.0 != slot);
+                self.statuses.retain(|key, _| key.0 != slot);
             }
-            Event::Query { ltime, id, .. } => !self.queries.insert((slot, ltime, id)),
-            Event::Status { member, old, new } => {
-                let was = self.statuses.insert((slot, member), new);
-                was.is_some_and(|was| was != old)
+            watch::Event::Serf(step) => {
+                let SerfStep::Event(event) = step else { return };
+                let slot = context.slot;
+                self.events += 1;
+                let is_wrong = match *event {
+                    Event::User { ltime, body, .. } => !self.heard.insert((slot, ltime, body)),
+                    Event::HandlerFinished(HandlerEvent::User(ltime, body)) => {
+                        !self.handled.insert((slot, ltime, body))
+                    }
+                    Event::Query { ltime, id, .. } => !self.queries.insert((slot, ltime, id)),
+                    Event::Status { member, old, new } => {
+                        let was = self.statuses.insert((slot, member), new);
+                        was.is_some_and(|was| was != old)
+                    }
+                    _ => false,
+                };
+                if is_wrong {
+                    self.wrong.push(format!(
+                        "{} s, slot {slot}: {event:?}",
+                        context.now.since_start() / SECOND
+                    ));
+                }
             }
-            _ => false,
-        };
-        if is_wrong {
-            self.wrong
-                .push(format!("{} s, slot {slot}: {event:?}", context.now.since_start() / SECOND));
+            _ => {}
         }
     }
 }
@@ -431,16 +445,17 @@ proptest! {
         );
         let scenario = text(&cluster, "latency: 1ms", "75s", &entries);
         let plan = common::plan(&scenario);
-        let mut sim = Simulation::new(&plan, seed, AgentChecker::default());
+let mut checker = AgentChecker::default();
+        let mut sim = Simulation::watched(&plan, seed, &mut checker);
         let mut clocks: BTreeMap<Slot, ([u64; 3], u32)> = BTreeMap::new();
         for half in 1..=150 {
             sim.advance(Time(half * SECOND / 2));
             for slot in Slot::all(8) {
-                let Some(serf) = sim.serf(slot) else {
+                let Some(serf) = sim.lan().serf(slot) else {
                     clocks.remove(&slot);
                     continue;
                 };
-                let (now, generation) = (serf.clocks(), sim.host(slot).generation);
+                let (now, generation) = (serf.clocks(), sim.lan().host(slot).generation);
                 if let Some((before, last_generation)) = clocks.insert(slot, (now, generation)) {
                     let back = before.iter().zip(&now).any(|(b, n)| n < b);
                     let is_same = last_generation == generation;
@@ -448,7 +463,7 @@ proptest! {
                 }
                 let members = serf.members();
                 let statuses: BTreeMap<_, _> = sim
-                    .serf_members(slot)
+                    .lan().serf_members(slot)
                     .into_iter()
                     .map(|(member, record)| (member, record.status))
                     .collect();
@@ -464,7 +479,7 @@ proptest! {
                 prop_assert_eq!(depths, QueueName::ALL.map(|q| serf.depth(q) as usize));
             }
         }
-        let (_, checker) = sim.finish();
+        sim.finish();
         prop_assert!(checker.wrong.is_empty(), "seed {}: {:?}\n{}", seed, checker.wrong, scenario);
         prop_assert!(checker.events > 0);
     }

@@ -10,7 +10,6 @@ use wavetank_protocol::{
     Config, Time,
     belief::{AddressId, MemberId, Status},
     formulas,
-    message::Packet,
     swim::Event,
     time::{MILLISECOND, SECOND},
 };
@@ -18,7 +17,7 @@ use wavetank_sim_core::{
     Slot,
     cluster::{Presence, Simulation},
     plan::Plan,
-    watch::{EventContext, NoWatch, Watch},
+    watch::{self, Detail, EventContext, Watch},
 };
 
 /// Records the duration and confirmation count of each expired suspicion.
@@ -26,7 +25,8 @@ use wavetank_sim_core::{
 struct Expiries(Vec<(u64, u32)>);
 
 impl Watch for Expiries {
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Swim(event) = event else { return };
         if let Event::SuspicionExpired { confirmations, since, .. } = event {
             self.0.push((context.now - *since, *confirmations));
         }
@@ -34,8 +34,8 @@ impl Watch for Expiries {
 }
 
 /// Returns each member's status in each slot's view, or `None` if the member is unknown.
-fn statuses<W: Watch>(sim: &Simulation<'_, W>, slots: u32) -> Vec<Vec<Option<Status>>> {
-    let of = |slot| move |m| sim.belief(Slot(slot), MemberId(m)).map(|b| b.status);
+fn statuses(sim: &Simulation<'_>, slots: u32) -> Vec<Vec<Option<Status>>> {
+    let of = |slot| move |m| sim.lan().belief(Slot(slot), MemberId(m)).map(|b| b.status);
     (0..slots).map(|slot| (0..slots).map(of(slot)).collect()).collect()
 }
 
@@ -54,9 +54,10 @@ fn s17_an_even_split_of_four_nodes_never_heals() {
     assert_eq!(timer, 11_381 * MILLISECOND);
     let mut last = 0;
     for seed in 1..=20 {
-        let mut sim = Simulation::new(&plan, seed, Expiries::default());
+        let mut expiries = Expiries::default();
+        let mut sim = Simulation::watched(&plan, seed, &mut expiries);
         let cut = |a: u32, b: u32| (a < 2) != (b < 2);
-        let split = |sim: &Simulation<'_, Expiries>| {
+        let split = |sim: &Simulation<'_>| {
             let gone = |s: Option<Status>| s.is_none_or(Status::is_dead_or_left);
             let all = statuses(sim, 4);
             (0..4).all(|a| (0..4).all(|b| gone(all[a as usize][b as usize]) == cut(a, b)))
@@ -69,7 +70,7 @@ fn s17_an_even_split_of_four_nodes_never_heals() {
         last = last.max(sim.now().since_start());
         sim.advance(Time(120 * SECOND));
         assert!(split(&sim), "seed {seed}: {:?}", statuses(&sim, 4));
-        let (_, expiries) = sim.finish();
+        sim.finish();
         assert!(!expiries.0.is_empty());
         for (ran, confirmations) in expiries.0 {
             assert!(confirmations <= 1, "seed {seed}");
@@ -86,7 +87,7 @@ fn s17_a_bridge_keeps_the_sides_together() {
     let cut = "at: 5s, for: 40s, partition: {groups: [[node-0, node-1], [node-2, node-3]]}";
     let plan = lan(5, "120s", &[cut]);
     for seed in 1..=5 {
-        let mut sim = Simulation::new(&plan, seed, NoWatch);
+        let mut sim = Simulation::new(&plan, seed);
         sim.advance(Time(120 * SECOND));
         let all = statuses(&sim, 5);
         assert!(all.iter().flatten().all(|s| *s == Some(Status::Alive)), "seed {seed}: {all:?}");
@@ -100,15 +101,15 @@ fn s10_2_a_node_that_leaves_stays_left() {
     let plan = lan(3, "30s", &[leave]);
     let mut took = Vec::new();
     for seed in 1..=40 {
-        let mut sim = Simulation::new(&plan, seed, NoWatch);
+        let mut sim = Simulation::new(&plan, seed);
         for second in 8..=30 {
             sim.advance(Time(second * SECOND));
             for slot in Slot::all(3) {
-                let held = sim.belief(slot, MemberId(1)).map(|b| b.status);
+                let held = sim.lan().belief(slot, MemberId(1)).map(|b| b.status);
                 assert_eq!(held, Some(Status::Left), "seed {seed}, slot {slot} at {second} s");
             }
         }
-        let outcome = sim.finish().0;
+        let outcome = sim.finish();
         let sample = outcome.samples.iter().find(|s| s.metric == "leave.time").unwrap();
         took.push(sample.value.unwrap());
     }
@@ -123,7 +124,7 @@ fn a_ring_member_uses_the_leave_timeout_of_the_event() {
     let took = |timeout| {
         let leave = format!("at: 5s, leave: {{nodes: node-1{timeout}}}");
         let plan = plan_of("preset: dskit, nodes: 6", "latency: 1ms", "30s", &[&leave]);
-        let outcome = Simulation::run(&plan, 1, NoWatch).0;
+        let outcome = Simulation::run(&plan, 1);
         outcome.samples.iter().find(|s| s.metric == "leave.time").unwrap().value.unwrap()
     };
     assert_eq!(took(", timeout: 1ms") % (250 * MILLISECOND), MILLISECOND);
@@ -140,11 +141,11 @@ fn join_or_scale_restarts_a_leaving_node() {
         ("at: 6s, set-config: {nodes: all, config: {gossip_nodes: 4}}", false),
     ] {
         let plan = lan(4, "30s", &[leave, entry]);
-        let mut sim = Simulation::new(&plan, 1, NoWatch);
+        let mut sim = Simulation::new(&plan, 1);
         sim.advance(Time(30 * SECOND));
         let held_alive =
-            sim.belief(Slot(0), MemberId(3)).is_some_and(|b| b.status == Status::Alive);
-        assert_eq!([sim.node(Slot(3)).is_some(), held_alive], [comes_back; 2], "{entry}");
+            sim.lan().belief(Slot(0), MemberId(3)).is_some_and(|b| b.status == Status::Alive);
+        assert_eq!([sim.lan().node(Slot(3)).is_some(), held_alive], [comes_back; 2], "{entry}");
     }
 }
 
@@ -153,13 +154,13 @@ fn join_or_scale_restarts_a_leaving_node() {
 fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
     let restart = "at: 5s, restart: {nodes: node-1, address: new, delay: 1s}";
     let plan = lan(5, "200s", &[restart]);
-    let mut sim = Simulation::new(&plan, 3, NoWatch);
-    let held = |sim: &Simulation<'_, NoWatch>, slot| {
-        let belief = sim.belief(slot, MemberId(1))?;
-        Some((belief.status, sim.interner().attributes(belief.attributes).address))
+    let mut sim = Simulation::new(&plan, 3);
+    let held = |sim: &Simulation<'_>, slot| {
+        let belief = sim.lan().belief(slot, MemberId(1))?;
+        Some((belief.status, sim.lan().interner().attributes(belief.attributes).address))
     };
     sim.advance(Time(25 * SECOND));
-    let address = sim.host(Slot(1)).address;
+    let address = sim.lan().host(Slot(1)).address;
     assert_ne!(address, AddressId(1));
     for slot in [0, 2, 3, 4].map(Slot) {
         assert_eq!(held(&sim, slot), Some((Status::Dead, AddressId(1))), "slot {slot}");
@@ -168,7 +169,7 @@ fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
     for slot in Slot::all(5) {
         assert_eq!(held(&sim, slot), Some((Status::Alive, address)), "slot {slot}");
     }
-    let outcome = sim.finish().0;
+    let outcome = sim.finish();
     let conflicts = outcome.counters.iter().find(|c| c.metric == "name_conflicts").unwrap();
     assert!(conflicts.count > 0);
 }
@@ -177,10 +178,10 @@ fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
 fn find_each_other(preset: &str, network: &str, timeline: &[&str]) -> [bool; 2] {
     let cluster = format!("preset: {preset}, nodes: 2");
     let plan = plan_of(&cluster, network, "60s", timeline);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(60 * SECOND));
     [(0, 1), (1, 0)].map(|(slot, other)| {
-        sim.belief(Slot(slot), MemberId(other)).is_some_and(|b| b.status == Status::Alive)
+        sim.lan().belief(Slot(slot), MemberId(other)).is_some_and(|b| b.status == Status::Alive)
     })
 }
 
@@ -207,9 +208,9 @@ fn two_nodes_that_both_change_address_rejoin_only_through_via() {
 fn a_blocked_node_is_marked_dead_even_if_its_sends_are_refused() {
     let block = "at: 5s, block: {nodes: node-1, protocol: both, refused: true}";
     let plan = lan(5, "35s", &[block]);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(35 * SECOND));
-    assert_eq!(sim.belief(Slot(0), MemberId(1)).map(|b| b.status), Some(Status::Dead));
+    assert_eq!(sim.lan().belief(Slot(0), MemberId(1)).map(|b| b.status), Some(Status::Dead));
 }
 
 /// This includes the first occurrence, if its time is random or depends on another event.
@@ -223,7 +224,7 @@ fn an_event_never_occurs_after_its_until_time() {
     ];
     let plan = lan(2, "20s", &timeline);
     for seed in 1..=9 {
-        let happened = Simulation::run(&plan, seed, NoWatch).0.happened;
+        let happened = Simulation::run(&plan, seed).happened;
         assert!(happened.iter().all(|entry| entry.at <= 9 * SECOND), "{happened:?}");
     }
 }
@@ -233,9 +234,12 @@ fn an_event_never_occurs_after_its_until_time() {
 struct Deliveries(Vec<u64>);
 
 impl Watch for Deliveries {
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn delivered(&mut self, context: EventContext<'_>, _from: Slot, _packet: &Packet<'_>) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Delivered { .. } = event else { return };
         if context.slot == Slot(1) {
             self.0.push(context.now.since_start());
         }
@@ -249,7 +253,11 @@ fn a_packet_does_not_follow_a_process_to_its_new_address() {
         let cluster = "preset: memberlist-lan, nodes: 9, config: {push_pull_interval: 0s}";
         let plan = plan_of(cluster, "latency: 400ms", "5400ms", &[&restart]);
         let after = |seed| {
-            Simulation::run(&plan, seed, Deliveries::default()).1.0.iter().any(|&t| t > 5 * SECOND)
+            Simulation::run_watched(&plan, seed, Deliveries::default())
+                .1
+                .0
+                .iter()
+                .any(|&t| t > 5 * SECOND)
         };
         assert_eq!((1..=20).any(after), follows, "{address}");
     }
@@ -260,9 +268,12 @@ fn a_packet_does_not_follow_a_process_to_its_new_address() {
 struct Refusals(Vec<u32>);
 
 impl Watch for Refusals {
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn refused(&mut self, _context: EventContext<'_>, _to: AddressId, packet: &Packet<'_>) {
+    fn event(&mut self, _: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Refused { packet, .. } = event else { return };
         self.0.push(packet.len);
     }
 }
@@ -271,7 +282,7 @@ impl Watch for Refusals {
 fn an_oversized_udp_packet_is_not_sent() {
     for (bytes, refused) in [(65_000, 0), (66_000, 1)] {
         let send = format!("at: 1s, send: {{nodes: node-0, to: node-1, bytes: {bytes}}}");
-        let refusals = Simulation::run(&lan(2, "2s", &[&send]), 1, Refusals::default()).1.0;
+        let refusals = Simulation::run_watched(&lan(2, "2s", &[&send]), 1, Refusals::default()).1.0;
         assert_eq!(refusals.len(), refused, "{bytes}: {refusals:?}");
     }
 }
@@ -283,7 +294,7 @@ fn a_slow_process_frees_socket_buffer_space_by_reading() {
     let send = "at: 1s, every: 80ms, send: {nodes: node-0, to: node-1, bytes: 60000}";
     for (service, loses) in [("100ms", false), ("1s", true)] {
         let slow = format!("at: 1s, slow: {{nodes: node-1, service: {service}}}");
-        let outcome = Simulation::run(&lan(2, "11s", &[&slow, send]), 1, NoWatch).0;
+        let outcome = Simulation::run(&lan(2, "11s", &[&slow, send]), 1);
         let lost = outcome.counters.iter().find(|c| c.metric == "packets.lost").unwrap();
         assert_eq!(lost.count > 0, loses, "{service}");
     }
@@ -296,7 +307,10 @@ fn a_restart_discards_unread_packets() {
     let slow = "at: 1s, slow: {nodes: node-1, service: 100ms}";
     let send = "at: 1s, every: 10ms, until: 2s, send: {nodes: node-0, to: node-1}";
     let restart = "at: 5s, restart: {nodes: node-1}";
-    let read = Simulation::run(&lan(2, "6s", &[slow, send, restart]), 1, Deliveries::default()).1.0;
+    let read =
+        Simulation::run_watched(&lan(2, "6s", &[slow, send, restart]), 1, Deliveries::default())
+            .1
+            .0;
     let within = |from, to| read.iter().filter(|t| (from..to).contains(*t)).count();
     assert_eq!(within(4 * SECOND, 5 * SECOND), 10);
     assert_eq!(within(5 * SECOND, 5 * SECOND + 100 * MILLISECOND), 0);
@@ -307,7 +321,7 @@ fn a_restart_discards_unread_packets() {
 fn a_process_reads_its_backlog_as_soon_as_a_slowdown_ends() {
     let slow = "at: 1s, for: 2s, slow: {nodes: node-1, service: 1s}";
     let send = "at: 1s, every: 100ms, until: 2900ms, send: {nodes: node-0, to: node-1}";
-    let read = Simulation::run(&lan(2, "4s", &[slow, send]), 1, Deliveries::default()).1.0;
+    let read = Simulation::run_watched(&lan(2, "4s", &[slow, send]), 1, Deliveries::default()).1.0;
     assert!(read.iter().filter(|t| **t == 3 * SECOND).count() >= 19, "{read:?}");
 }
 
@@ -317,7 +331,8 @@ fn resuming_a_slow_process_does_not_reset_its_service_time() {
     let slow = "at: 1s, slow: {nodes: node-1, service: 1s}";
     let pause = "at: 1500ms, for: 1s, pause: node-1";
     let send = "at: 1s, send: {nodes: node-0, to: node-1}";
-    let read = Simulation::run(&lan(2, "4s", &[slow, pause, send]), 1, Deliveries::default()).1.0;
+    let read =
+        Simulation::run_watched(&lan(2, "4s", &[slow, pause, send]), 1, Deliveries::default()).1.0;
     assert_eq!(read.into_iter().find(|t| *t > SECOND), Some(2500 * MILLISECOND));
 }
 
@@ -325,11 +340,11 @@ fn resuming_a_slow_process_does_not_reset_its_service_time() {
 fn a_host_can_go_down_after_its_process() {
     let timeline = ["at: 1s, crash: node-1", "at: 2s, crash: {nodes: node-1, kind: host}"];
     let plan = lan(2, "3s", &timeline);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(2 * SECOND));
-    assert_eq!(sim.host(Slot(1)).presence(), Presence::Stopped);
+    assert_eq!(sim.lan().host(Slot(1)).presence(), Presence::Stopped);
     sim.advance(Time(3 * SECOND));
-    assert_eq!(sim.host(Slot(1)).presence(), Presence::Silent);
+    assert_eq!(sim.lan().host(Slot(1)).presence(), Presence::Silent);
 }
 
 /// Half a second after the restart, the process has not read any packet.
@@ -339,7 +354,7 @@ fn a_process_that_restarts_on_a_slow_node_is_slow() {
     let slow = "at: 2s, slow: {nodes: node-1, service: 1s}";
     let send = "at: 3s, send: {nodes: node-0, to: node-1}";
     let plan = lan(2, "3500ms", &[restart, slow, send]);
-    let read = Simulation::run(&plan, 1, Deliveries::default()).1.0;
+    let read = Simulation::run_watched(&plan, 1, Deliveries::default()).1.0;
     assert!(read.iter().all(|t| *t < SECOND), "{read:?}");
 }
 
@@ -353,7 +368,7 @@ fn a_process_that_first_starts_on_a_slow_node_is_slow() {
         let slow = "at: 0s, slow: {nodes: all, service: 9s}";
         let (join, send) = ("at: 1s, join: node-1", "at: 2s, send: {nodes: node-0, to: node-1}");
         let plan = plan_of(cluster, "latency: 1ms", "9s", &[slow, join, send]);
-        let read = Simulation::run(&plan, 1, Deliveries::default()).1.0;
+        let read = Simulation::run_watched(&plan, 1, Deliveries::default()).1.0;
         assert!(read.is_empty(), "{cluster}: {read:?}");
     }
 }
@@ -369,7 +384,7 @@ fn a_condition_picks_only_running_nodes() {
             let timeline = ["at: 0s, crash: a-0", &condition];
             let plan = plan_of(cluster, "latency: 1ms", "1s", &timeline);
             let picked = |seed| {
-                let happened = Simulation::run(&plan, seed, NoWatch).0.happened;
+                let happened = Simulation::run(&plan, seed).happened;
                 happened.iter().find(|entry| entry.occurrence == "it").unwrap().nodes[0].clone()
             };
             let all: BTreeSet<String> = (1..=30).map(picked).collect();
@@ -384,7 +399,7 @@ fn randomly_picked_partition_groups_are_disjoint() {
     let cut = "at: 1s, partition: {groups: [{pick: 4}, {pick: 4}]}";
     for seed in 1..=9 {
         let plan = lan(8, "90s", &[cut]);
-        let mut sim = Simulation::new(&plan, seed, NoWatch);
+        let mut sim = Simulation::new(&plan, seed);
         sim.advance(Time(90 * SECOND));
         for held in statuses(&sim, 8) {
             let alive = held.iter().filter(|status| **status == Some(Status::Alive)).count();
@@ -397,7 +412,7 @@ fn randomly_picked_partition_groups_are_disjoint() {
 fn a_random_node_does_not_send_to_itself() {
     let pick = "{pick: 1, repick: true}";
     let send = format!("at: 1s, every: 1s, times: 9, send: {{nodes: {pick}, to: {pick}}}");
-    let outcome = Simulation::run(&lan(2, "20s", &[&send]), 1, NoWatch).0;
+    let outcome = Simulation::run(&lan(2, "20s", &[&send]), 1);
     assert_eq!(outcome.samples.iter().filter(|s| s.metric == "direct.t100").count(), 9);
 }
 
@@ -405,9 +420,9 @@ fn a_random_node_does_not_send_to_itself() {
 fn a_new_name_has_the_full_old_name_as_its_prefix() {
     let restart = "at: 1s, restart: {nodes: all, name: new}";
     let plan = plan_of("groups: [{name: still-life, nodes: 2}]", "latency: 1ms", "2s", &[restart]);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(2 * SECOND));
-    assert_eq!(sim.interner().name(sim.host(Slot(1)).member()), "still-life-1-life1");
+    assert_eq!(sim.lan().interner().name(sim.lan().host(Slot(1)).member()), "still-life-1-life1");
 }
 
 /// The offset itself does not affect memberlist, so the digests must be equal.
@@ -415,7 +430,7 @@ fn a_new_name_has_the_full_old_name_as_its_prefix() {
 fn a_clock_jump_keeps_the_drift() {
     let drift = "at: 1s, clock: {nodes: node-1, drift: 50%}";
     let jump = "at: 2s, clock: {nodes: node-1, offset: 1s}";
-    let digest = |timeline: &[&str]| Simulation::run(&lan(2, "9s", timeline), 1, NoWatch).0.digest;
+    let digest = |timeline: &[&str]| Simulation::run(&lan(2, "9s", timeline), 1).digest;
     assert_eq!(digest(&[drift, jump]), digest(&[drift]));
 }
 
@@ -424,7 +439,7 @@ fn a_duplicated_packet_counts_as_lost_only_once() {
     let cluster = "preset: memberlist-lan, nodes: 2";
     let crash = "at: 0s, crash: node-1";
     let plan = plan_of(cluster, "latency: 1ms, duplicate: 100%", "9s", &[crash]);
-    let outcome = Simulation::run(&plan, 1, NoWatch).0;
+    let outcome = Simulation::run(&plan, 1);
     let count = |metric| outcome.counters.iter().find(|c| c.metric == metric).unwrap().count;
     assert!((1..=count("packets.sent")).contains(&count("packets.unheard")));
 }
@@ -461,7 +476,7 @@ fn killing_a_paused_process_resets_its_connections() {
         let crash = format!("at: 2s, crash: {{nodes: node-1, kind: {kind}}}");
         let join = "at: 1s, join: {nodes: node-0, via: node-1}";
         let plan = plan_of(cluster, "latency: 1ms", "3s", &["at: 1s, pause: node-1", join, &crash]);
-        let outcome = Simulation::run(&plan, 1, NoWatch).0;
+        let outcome = Simulation::run(&plan, 1);
         let count = outcome.counters.iter().find(|c| c.metric == "streams.failed").unwrap().count;
         assert_eq!(count, failed, "{kind}");
     }
@@ -478,9 +493,10 @@ fn s30_a_missed_update_arrives_only_by_push_pull() {
             "at: 5100ms, update: {nodes: node-2, meta_bytes: 20}",
         ];
         let plan = plan_of(&cluster, "latency: 1ms", "60s", &timeline);
-        let mut sim = Simulation::new(&plan, 1, NoWatch);
+        let mut sim = Simulation::new(&plan, 1);
         sim.advance(Time(60 * SECOND));
-        let holds = |slot| sim.belief(Slot(slot), MemberId(2)).map(|b| (b.status, b.incarnation));
+        let holds =
+            |slot| sim.lan().belief(Slot(slot), MemberId(2)).map(|b| (b.status, b.incarnation));
         assert_eq!(holds(0), Some((Status::Alive, 2)));
         assert_eq!(holds(5) == holds(0), learns, "every {interval}: {:?}", holds(5));
     }
@@ -493,8 +509,12 @@ fn s1_each_process_has_a_fixed_probe_phase() {
     #[derive(Debug, Default)]
     struct Probes(Vec<u64>);
     impl Watch for Probes {
-        const DETAILED: bool = true;
-        fn event(&mut self, context: EventContext<'_>, event: &Event) {
+        fn detail(&self) -> Detail {
+            Detail::Packets
+        }
+
+        fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+            let watch::Event::Swim(event) = event else { return };
             if matches!(event, Event::Probing { .. }) {
                 self.0.push(context.now.since_start() % SECOND);
             }
@@ -502,7 +522,7 @@ fn s1_each_process_has_a_fixed_probe_phase() {
     }
     let phases = |start: &str, entry: &str| {
         let cluster = format!("preset: memberlist-lan, nodes: 8, start: {start}");
-        let probes = Simulation::run(
+        let probes = Simulation::run_watched(
             &plan_of(&cluster, "latency: 1ms", "30s", &[entry]),
             1,
             Probes::default(),
@@ -528,9 +548,9 @@ fn s9_6_a_restarted_process_keeps_its_metadata() {
     let update = "at: 2s, update: {nodes: node-2, meta_bytes: 70}";
     for (timeline, incarnation) in [(&[restart][..], 1), (&[update, restart], 3)] {
         let plan = plan_of(cluster, "latency: 1ms", "15s", timeline);
-        let mut sim = Simulation::new(&plan, 1, NoWatch);
-        let attributes = |sim: &Simulation<'_, NoWatch>, slot| {
-            let belief = sim.belief(slot, MemberId(2)).unwrap();
+        let mut sim = Simulation::new(&plan, 1);
+        let attributes = |sim: &Simulation<'_>, slot| {
+            let belief = sim.lan().belief(slot, MemberId(2)).unwrap();
             (belief.status, belief.incarnation, belief.attributes)
         };
         sim.advance(Time(4 * SECOND));
@@ -548,12 +568,12 @@ fn s9_6_a_restarted_process_keeps_its_metadata() {
 fn rolling_restart_downtime_starts_after_the_leave() {
     let roll = "at: 5s, rolling-restart: {nodes: node-2, every: 9s, down: 2s, leave: true}";
     let plan = lan(8, "20s", &[roll]);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     let step = 10 * MILLISECOND;
     let (mut down, mut last) = (0, 0);
     for at in (0..20 * SECOND).step_by(step as usize) {
         sim.advance(Time(at));
-        if sim.node(Slot(2)).is_none() {
+        if sim.lan().node(Slot(2)).is_none() {
             down += step;
             last = at;
         }
@@ -576,7 +596,7 @@ fn after_known_waits_for_every_update_of_an_event() {
         let (before, news) = (format!("at: 1s, {before}"), format!("at: 60s, id: news, {news}"));
         let timeline = [before.as_str(), &news, next];
         let plan = plan_of("preset: serf-lan, nodes: 8", "latency: 1ms", "100s", &timeline);
-        let happened = Simulation::run(&plan, 1, NoWatch).0.happened;
+        let happened = Simulation::run(&plan, 1).happened;
         let next = happened.iter().find(|entry| entry.occurrence == "next").unwrap();
         assert!(next.at > later_than * SECOND, "{news}: {}", next.at);
     }
@@ -588,7 +608,7 @@ fn after_known_does_not_wait_for_an_event_that_changes_nothing() {
     for news in ["scale: {group: node, to: 3}", "crash: node-3"] {
         let news = format!("at: 9s, id: news, {news}");
         let plan = lan(4, "20s", &["at: 1s, crash: node-3", &news, next]);
-        let happened = Simulation::run(&plan, 1, NoWatch).0.happened;
+        let happened = Simulation::run(&plan, 1).happened;
         let next = happened.iter().find(|entry| entry.occurrence == "next");
         assert_eq!(next.map(|entry| entry.at), Some(9 * SECOND), "{news}");
     }
@@ -613,9 +633,9 @@ fn restarts_skip_nodes_that_should_stay_down() {
         (&[delayed, "at: 2s, scale: {group: a, to: 3}"], &[0, 1, 2]),
     ] {
         let plan = plan_of(cluster, "latency: 1ms", "20s", timeline);
-        let mut sim = Simulation::new(&plan, 1, NoWatch);
+        let mut sim = Simulation::new(&plan, 1);
         sim.advance(Time(20 * SECOND));
-        let runs: Vec<u32> = (0..5).filter(|&slot| sim.node(Slot(slot)).is_some()).collect();
+        let runs: Vec<u32> = (0..5).filter(|&slot| sim.lan().node(Slot(slot)).is_some()).collect();
         assert_eq!(runs, running, "{timeline:?}");
     }
 }
@@ -634,10 +654,10 @@ fn a_join_without_via_uses_established_reachable_members() {
         &["at: 1s, pause: [a-0, a-1, a-2]", "at: 5s, restart: b-3"],
     ] {
         let plan = plan_of(cluster, "latency: 1ms", "9s", timeline);
-        let mut sim = Simulation::new(&plan, 1, NoWatch);
+        let mut sim = Simulation::new(&plan, 1);
         sim.advance(Time(9 * SECOND));
         for slot in Slot::all(8) {
-            assert_eq!(sim.node(slot).unwrap().known(), 8, "{slot}: {timeline:?}");
+            assert_eq!(sim.lan().node(slot).unwrap().known(), 8, "{slot}: {timeline:?}");
         }
     }
 }
@@ -650,9 +670,9 @@ fn a_join_without_via_uses_members_with_the_same_label() {
         format!("at: {at}s, set-config: {{nodes: {{group: {group}}}, config: {{label: blue}}}}")
     };
     let plan = plan_of(cluster, "latency: 1ms", "2m", &[&label(10, "a"), &label(60, "b")]);
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(119 * SECOND));
-    let known = Slot::all(16).map(|slot| sim.node(slot).unwrap().known());
+    let known = Slot::all(16).map(|slot| sim.lan().node(slot).unwrap().known());
     assert_eq!(known.collect::<Vec<_>>(), [16; 16]);
 }
 
@@ -661,7 +681,7 @@ fn a_join_without_via_uses_members_with_the_same_label() {
 #[test]
 fn memberlist_counters_count_only_state_changes() {
     let plan = lan(16, "60s", &["at: 5s, crash: node-03"]);
-    let (outcome, _) = Simulation::run(&plan, 1, NoWatch);
+    let outcome = Simulation::run(&plan, 1);
     let count = |name| outcome.counters.iter().find(|c| c.metric == name).unwrap().count;
     assert_eq!(count("memberlist.msg.dead"), 15);
     assert!((1..=15).contains(&count("memberlist.msg.suspect")));
@@ -684,7 +704,7 @@ fn a_connection_without_a_handshake_is_not_counted_as_accepted() {
     let join = "at: 1s, join: {nodes: node-0, via: node-1}";
     let cluster = "preset: memberlist-lan, nodes: 2, config: {push_pull_interval: 0s}";
     let plan = plan_of(cluster, "latency: 1ms", "9s", &[loss, join]);
-    let outcome = Simulation::run(&plan, 1, NoWatch).0;
+    let outcome = Simulation::run(&plan, 1);
     let count = outcome.counters.iter().find(|c| c.metric == "memberlist.tcp.accept").unwrap();
     assert_eq!(count.count, 0);
 }
@@ -695,7 +715,7 @@ fn a_connection_without_a_handshake_is_not_counted_as_accepted() {
 fn an_abandoned_dial_is_not_counted_as_accepted() {
     let cluster = "preset: memberlist-lan, nodes: 2, config: {push_pull_interval: 0s}";
     let plan = plan_of(cluster, "latency: 300ms", "20s", &[]);
-    let outcome = Simulation::run(&plan, 1, NoWatch).0;
+    let outcome = Simulation::run(&plan, 1);
     let count = |name| outcome.counters.iter().find(|c| c.metric == name).unwrap().count;
     assert!(count("probes.direct_timeouts") > 0);
     assert_eq!(count("memberlist.tcp.accept"), 0);
@@ -709,7 +729,7 @@ fn cross_zone_bandwidth_depends_on_labels_not_links() {
     let level = |groups: &[String], links: &str| {
         let cluster = format!("preset: memberlist-lan, groups: [{}]", groups.join(", "));
         let plan = plan_of(&cluster, &format!("latency: 1ms{links}"), "60s", &[]);
-        let outcome = Simulation::run(&plan, 1, NoWatch).0;
+        let outcome = Simulation::run(&plan, 1);
         let gauge = outcome.gauges.iter().find(|g| g.metric == "bandwidth.zone");
         gauge.map(|g| g.sum)
     };

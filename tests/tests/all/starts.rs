@@ -5,13 +5,13 @@ use crate::common;
 use common::plan_of;
 use rayon::prelude::*;
 use wavetank_protocol::{
-    message::{Packet, Primary, Purpose},
+    message::{Primary, Purpose},
     time::MILLISECOND,
 };
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
-    watch::{EventContext, Transit, Watch},
+    watch::{self, Detail, EventContext, Watch},
 };
 
 const PROBE: u64 = 1000 * MILLISECOND;
@@ -29,9 +29,12 @@ struct FirstSends {
 }
 
 impl Watch for FirstSends {
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn sent(&mut self, context: EventContext<'_>, _to: Slot, packet: &Packet<'_>, _: Transit) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let watch::Event::Sent { packet, .. } = event else { return };
         let Some(i) = STARTED.iter().position(|s| *s == context.slot) else { return };
         if context.now.since_start() < BEGIN {
             return;
@@ -51,7 +54,7 @@ fn offsets(start: &str, entry: &str, stopped: &str) -> Vec<[(u64, u64); 2]> {
         format!("{start}, groups: [{{name: a, nodes: 4}}, {{name: b, nodes: 2{stopped}}}]");
     let plan = plan_of(&cluster, "latency: 100us", "5s", &[entry]);
     let offset = |seed| {
-        let first = Simulation::run(&plan, seed, FirstSends::default()).1;
+        let first = Simulation::run_watched(&plan, seed, FirstSends::default()).1;
         [0, 1].map(|i| {
             let (Some(probe), Some(gossip)) = (first.probe[i], first.gossip[i]) else {
                 panic!("{entry}, seed {seed}: {first:?}");

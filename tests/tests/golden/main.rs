@@ -18,7 +18,7 @@ use wavetank::{
     scenarios::library,
     trace::{self, Filter},
 };
-use wavetank_sim_core::{cluster::Simulation, watch::NoWatch};
+use wavetank_sim_core::cluster::Simulation;
 use wavetank_tests::recount::campaign::Campaign;
 
 use common::fixtures;
@@ -63,7 +63,7 @@ fn digests(name: &str, scenario: &Scenario, seeds: u64) -> String {
     let plan = scenario.check().unwrap_or_else(|why| panic!("{name}: {why}")).plan;
     let mut lines = String::new();
     for seed in (1..=seeds).filter(|_| plan.cluster.slots() <= MAX_NODES) {
-        let (outcome, _) = Simulation::run(&plan, seed, NoWatch);
+        let outcome = Simulation::run(&plan, seed);
         let _ = writeln!(lines, "{name} {seed} {} {}", outcome.effects, outcome.digest);
     }
     lines

@@ -8,7 +8,7 @@ use std::{cell::Cell, collections::BTreeMap, ops::RangeInclusive};
 use serde_json::{Map, Value};
 use wavetank_protocol::{
     Config, Nanos, Time, app,
-    belief::{AddressId, AttributesId, MemberId},
+    belief::MemberId,
     config::RejectReason,
     message::{MessageKind, Packet, Primary},
     serf::{self, payloads::SerfMessage},
@@ -21,7 +21,7 @@ use wavetank_sim_core::{
     expectation::Deadline,
     net::{DropReason, Net},
     plan::{Entry, EntryIndex, Plan},
-    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, StreamStep, Transit, Watch},
+    watch::{self, AppStep, Detail, EventContext, Record, SerfStep, Transit, Watch},
 };
 
 use super::{Problem, Step};
@@ -193,7 +193,7 @@ impl<'p> Recording<'p> {
             is_watched[slot.index()] = true;
         }
         let no_error = Cell::new(None);
-        let recorder = Recorder {
+        let mut recorder = Recorder {
             writer: TraceWriter::new(Vec::new(), plan, seed, Filter::default(), &no_error),
             recording,
             from: Time(from),
@@ -203,9 +203,10 @@ impl<'p> Recording<'p> {
             spreading: Vec::new(),
             delivered: None,
         };
-        let mut simulation = Simulation::new(plan, seed, recorder);
+        let mut simulation = Simulation::watched(plan, seed, &mut recorder);
         simulation.advance(Time(end));
-        let Recorder { writer, mut recording, .. } = simulation.finish().1;
+        simulation.finish();
+        let Recorder { writer, mut recording, .. } = recorder;
         for text in writer.into_inner().split(|byte| *byte == b'\n') {
             let Ok(fields) = serde_json::from_slice(text) else { continue };
             let mut line = Line { time: 0, slot: None, fields };
@@ -342,9 +343,72 @@ impl Recorder<'_, '_> {
 }
 
 impl Watch for Recorder<'_, '_> {
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, transit: Transit) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Sent { to, packet, transit } => {
+                self.on_sent(context, to, packet, transit)
+            }
+            watch::Event::Delivered { from, .. } => self.delivered = Some(from),
+            watch::Event::Lost { to, why, .. } => self.on_lost(context, to, why),
+            watch::Event::Unreadable { from, why } => self.on_unreadable(context, from, why),
+            watch::Event::Refused { to, packet } => {
+                if self.keeps_drop(context) {
+                    self.writer.on_refused(context, to, packet);
+                }
+            }
+            watch::Event::Swim(event) => self.on_swim(context, event),
+            watch::Event::Serf(step) => self.on_serf(context, step),
+            watch::Event::App(step) => self.on_app(context, step),
+            watch::Event::Queue(depth) => {
+                if self.watches(context) {
+                    self.writer.on_queue(context, depth);
+                }
+            }
+            watch::Event::Stream { to, step } => {
+                if self.watches(context) || step.what == "dial" && step.kind == StreamKind::State {
+                    self.writer.on_stream(context, to, step);
+                }
+            }
+            watch::Event::Program(record) => self.on_program(context, record),
+            watch::Event::Process { member: name, started } => {
+                self.writer.on_process(context, name, started)
+            }
+            watch::Event::ProcessInfo { config, .. } => {
+                if config != self.recording.config(context.slot, context.now.0) {
+                    self.recording.configs.push((context.now.0, context.slot, config.clone()));
+                }
+            }
+            watch::Event::LeaveCalled => self.writer.on_leave_called(context),
+            watch::Event::NodeFault { fault, begins } => {
+                self.writer.on_node_fault(context, fault, begins)
+            }
+            watch::Event::Script { entry, action: verb, slots } => {
+                self.writer.on_script(context.now, entry, verb, slots)
+            }
+            watch::Event::ScriptContinued { occurrence, slots } => {
+                self.writer.on_script_continued(context.now, occurrence, slots)
+            }
+            watch::Event::Network(net) => {
+                self.recording.networks.push((context.now.0, net.clone()))
+            }
+            watch::Event::ScriptEnded { .. } => self.writer.event(context, event),
+            _ => {}
+        }
+    }
+}
+
+impl Recorder<'_, '_> {
+    fn on_sent(
+        &mut self,
+        context: EventContext<'_>,
+        to: Slot,
+        packet: &Packet<'_>,
+        transit: Transit,
+    ) {
         let is_watched = self.watches(context) || self.is_watched[to.index()];
         if context.now < self.from
             || self.recording.packets.len() >= MAX_PACKETS << u8::from(is_watched)
@@ -376,11 +440,7 @@ impl Watch for Recorder<'_, '_> {
         });
     }
 
-    fn delivered(&mut self, _: EventContext<'_>, from: Slot, _: &Packet<'_>) {
-        self.delivered = Some(from);
-    }
-
-    fn lost(&mut self, at: EventContext<'_>, to: Slot, _: &Packet<'_>, why: Option<DropReason>) {
+    fn on_lost(&mut self, at: EventContext<'_>, to: Slot, why: Option<DropReason>) {
         match why {
             None => self.arrives(at.now, at.slot, to, Fate::Unheard),
             Some(DropReason::QueueFull) => self.arrives(at.now, at.slot, to, Fate::Overflowed),
@@ -388,22 +448,16 @@ impl Watch for Recorder<'_, '_> {
         }
     }
 
-    fn unreadable(&mut self, context: EventContext<'_>, from: Source, why: RejectReason) {
+    fn on_unreadable(&mut self, context: EventContext<'_>, from: Source, why: RejectReason) {
         if let (Source::Packet(_), Some(sender)) = (from, self.delivered) {
             self.arrives(context.now, sender, context.slot, Fate::Unreadable(why));
         }
         if self.watches(context) && self.keeps_drop(context) {
-            self.writer.unreadable(context, from, why);
+            self.writer.on_unreadable(context, why);
         }
     }
 
-    fn refused(&mut self, context: EventContext<'_>, to: AddressId, packet: &Packet<'_>) {
-        if self.keeps_drop(context) {
-            self.writer.refused(context, to, packet);
-        }
-    }
-
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         let keeps = match *event {
             Event::BeliefChanged { member, .. }
             | Event::Reaped { member, .. }
@@ -423,11 +477,11 @@ impl Watch for Recorder<'_, '_> {
             _ => false,
         };
         if keeps {
-            self.writer.event(context, event);
+            self.writer.on_swim(context, event);
         }
     }
 
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+    fn on_serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
         use serf::Event::{Joined, Member, Query, User};
         let keeps = match step {
             SerfStep::Event(Member { member, .. }) => {
@@ -439,11 +493,11 @@ impl Watch for Recorder<'_, '_> {
             SerfStep::Clocks(_) | SerfStep::Coordinate(_) => false,
         };
         if keeps {
-            self.writer.serf(context, step);
+            self.writer.on_serf(context, step);
         }
     }
 
-    fn app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
+    fn on_app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
         let keeps = match step {
             AppStep::Spreads { entry, .. } => {
                 if self.is_watched[context.slot.index()] && !self.spreading.contains(&entry.key) {
@@ -462,56 +516,14 @@ impl Watch for Recorder<'_, '_> {
             _ => true,
         };
         if keeps {
-            self.writer.app(context, step);
+            self.writer.on_app(context, step);
         }
     }
 
-    fn queue(&mut self, context: EventContext<'_>, depth: u32) {
-        if self.watches(context) {
-            self.writer.queue(context, depth);
-        }
-    }
-
-    fn stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
-        if self.watches(context) || step.what == "dial" && step.kind == StreamKind::State {
-            self.writer.stream(context, to, step);
-        }
-    }
-
-    fn program(&mut self, context: EventContext<'_>, record: &Record) {
+    fn on_program(&mut self, context: EventContext<'_>, record: &Record) {
         let is_frequent = matches!(record.what, "committed" | "write started" | "write succeeded");
         if !is_frequent || context.now >= self.from {
-            self.writer.program(context, record);
+            self.writer.on_program(context, record);
         }
-    }
-
-    fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
-        self.writer.process(context, name, what);
-    }
-
-    fn process_info(&mut self, context: EventContext<'_>, _: AttributesId, config: &Config) {
-        if config != self.recording.config(context.slot, context.now.0) {
-            self.recording.configs.push((context.now.0, context.slot, config.clone()));
-        }
-    }
-
-    fn leave_called(&mut self, context: EventContext<'_>) {
-        self.writer.leave_called(context);
-    }
-
-    fn node_fault(&mut self, context: EventContext<'_>, fault: NodeFault, begins: bool) {
-        self.writer.node_fault(context, fault, begins);
-    }
-
-    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
-        self.writer.script(now, entry, verb, slots);
-    }
-
-    fn script_continued(&mut self, now: Time, occurrence: (&str, u32), slots: &[Slot]) {
-        self.writer.script_continued(now, occurrence, slots);
-    }
-
-    fn network(&mut self, now: Time, net: &Net) {
-        self.recording.networks.push((now.0, net.clone()));
     }
 }

@@ -12,13 +12,12 @@ use wavetank_sim_core::{
     cluster::Simulation,
     consul::Agents,
     plan::{Plan, Role},
-    watch::Watch,
 };
 
 use super::tables::columns;
 
 /// Returns commands with their output, or nothing if there are no services and no locks.
-pub(super) fn answers<W: Watch>(sim: &Simulation<'_, W>, plan: &Plan, slot: Slot) -> Vec<String> {
+pub(super) fn answers(sim: &Simulation<'_>, plan: &Plan, slot: Slot) -> Vec<String> {
     let definitions = plan.cluster.servers.as_ref().map(|s| &*s.applications.definitions);
     let (Some(agents), Some(definitions)) = (sim.programs(), definitions) else {
         return Vec::new();
@@ -26,7 +25,7 @@ pub(super) fn answers<W: Watch>(sim: &Simulation<'_, W>, plan: &Plan, slot: Slot
     if definitions.is_empty() {
         return Vec::new();
     }
-    let name = |member: MemberId| sim.interner().name(member).to_owned();
+    let name = |member: MemberId| sim.lan().interner().name(member).to_owned();
     let source = agents.catalog(slot).filter(|(server, _)| has_state(agents, *server));
     let mut lines = Vec::new();
     let mut section = |head: String, body: Vec<String>| {
@@ -44,7 +43,7 @@ pub(super) fn answers<W: Watch>(sim: &Simulation<'_, W>, plan: &Plan, slot: Slot
         }
     };
     section(
-        format!("# {} answers the stale reads below.", name(sim.host(server).member())),
+        format!("# {} answers the stale reads below.", name(sim.lan().host(server).member())),
         Vec::new(),
     );
     let datacenter = plan.cluster.locate(slot).0.datacenter();
@@ -74,7 +73,7 @@ pub(super) fn answers<W: Watch>(sim: &Simulation<'_, W>, plan: &Plan, slot: Slot
             |other: &Slot| plan.cluster.datacenter(*other) == plan.cluster.datacenter(slot);
         let acting = |id| {
             let slots = agents.select(Role::Holder(Some(id))).into_iter().filter(is_local);
-            slots.map(|slot| name(sim.host(slot).member())).collect()
+            slots.map(|slot| name(sim.lan().host(slot).member())).collect()
         };
         section("# Locks".to_owned(), locks(definitions, catalog, &name, acting));
     }

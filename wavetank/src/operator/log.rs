@@ -6,23 +6,20 @@
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use wavetank_protocol::{
-    Config, Time,
+    Time,
     app::ring::WALL_START,
-    belief::{AddressId, AttributesId, MemberId},
-    config::RejectReason,
-    message::Packet,
+    belief::MemberId,
     serf::{
         self,
         event::{HandlerEvent, MemberEvent, Receipt, ReceivedMessage},
         payloads::{InternalQuery, MessageBodyId, PayloadTable, QueryParamId},
     },
-    swim::{self, Source},
 };
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
     Slot,
     plan::{Action, Candidates, Plan, Selector, SerfAction, Start},
-    watch::{AppStep, EventContext, Record, SerfStep, Severity, Watch},
+    watch::{self, AppStep, Detail, EventContext, SerfStep, Severity, Watch},
 };
 
 use super::{memberlist::MemberlistLog, notifications::Notifications};
@@ -386,29 +383,95 @@ pub(super) fn query_name(payloads: &PayloadTable, params: QueryParamId) -> &str 
 }
 
 impl Watch for Log<'_> {
-    /// Enables the packet, stream and join callbacks.
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn program(&mut self, context: EventContext<'_>, record: &Record) {
-        let Some((severity, text)) = &record.log else { return };
-        let level = match severity {
-            Severity::Info => Level::Info,
-            Severity::Warning => Level::Warn,
-            Severity::Error => Level::Err,
-        };
-        if context.slot == self.slot {
-            self.write(context.now, level, text.clone());
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Program(record) => {
+                let Some((severity, text)) = &record.log else { return };
+                let level = match severity {
+                    Severity::Info => Level::Info,
+                    Severity::Warning => Level::Warn,
+                    Severity::Error => Level::Err,
+                };
+                if context.slot == self.slot {
+                    self.write(context.now, level, text.clone());
+                }
+            }
+            watch::Event::App(step) => {
+                let AppStep::Event(event) = step else { return };
+                let Self { names, plan, notifications, .. } = self;
+                let peer =
+                    names.entry(context.slot).or_insert_with(|| plan.cluster.name(context.slot));
+                notifications.on_event(context, peer, event);
+            }
+            watch::Event::Serf(step) => self.on_serf(context, step),
+            watch::Event::Swim(event) => {
+                if context.slot == self.slot
+                    && let Some((level, text)) =
+                        self.memberlist.event_line(context.interner, self.me, event)
+                {
+                    self.log_memberlist(context.now, level, text);
+                }
+            }
+            watch::Event::Delivered { packet, .. } => {
+                if context.slot == self.slot {
+                    self.memberlist.delivered(packet);
+                }
+            }
+            watch::Event::Refused { to, packet } => {
+                if context.slot == self.slot {
+                    self.send_failed(context, to, packet);
+                }
+            }
+            watch::Event::Accepted { stream, from, token } => {
+                if context.slot == self.slot
+                    && let Some(text) = self.memberlist.accepted(stream, from, token)
+                {
+                    self.log_memberlist(context.now, Level::Debug, text);
+                }
+            }
+            watch::Event::Unreadable { from, why } => {
+                if context.slot == self.slot {
+                    let text = self.memberlist.unreadable(from, why);
+                    self.log_memberlist(context.now, Level::Err, text);
+                }
+            }
+            watch::Event::JoinCalled(through) => {
+                let Some(serf) = self.memberlist.config.serf.filter(|_| context.slot == self.slot)
+                else {
+                    return;
+                };
+                let addresses: Vec<String> =
+                    through.iter().map(|&a| self.memberlist.address_text(a)).collect();
+                let (addresses, replay) = (addresses.join(" "), serf.replay_on_join);
+                let text = format_args!("joining: [{addresses}] replay: {replay}");
+                self.log_agent(context.now, Level::Info, text);
+            }
+            watch::Event::Process { member: name, started } => {
+                self.on_process(context, name, started)
+            }
+            watch::Event::ProcessInfo { config, .. } => {
+                if context.slot == self.slot {
+                    self.memberlist.config = config.clone();
+                }
+            }
+            watch::Event::LeaveCalled => {
+                if context.slot == self.slot {
+                    (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
+                    self.log_agent(context.now, Level::Info, "requesting graceful leave from Serf");
+                }
+            }
+            watch::Event::Script { entry, slots, .. } => self.on_script(context.now, entry, slots),
+            _ => {}
         }
     }
+}
 
-    fn app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
-        let AppStep::Event(event) = step else { return };
-        let Self { names, plan, notifications, .. } = self;
-        let peer = names.entry(context.slot).or_insert_with(|| plan.cluster.name(context.slot));
-        notifications.on_event(context, peer, event);
-    }
-
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+impl Log<'_> {
+    fn on_serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
         let SerfStep::Event(event) = step else { return };
         if context.slot != self.slot {
             return;
@@ -446,56 +509,9 @@ impl Watch for Log<'_> {
         }
     }
 
-    fn event(&mut self, context: EventContext<'_>, event: &swim::Event) {
-        if context.slot == self.slot
-            && let Some((level, text)) =
-                self.memberlist.event_line(context.interner, self.me, event)
-        {
-            self.log_memberlist(context.now, level, text);
-        }
-    }
-
-    fn delivered(&mut self, context: EventContext<'_>, _from: Slot, packet: &Packet<'_>) {
-        if context.slot == self.slot {
-            self.memberlist.delivered(packet);
-        }
-    }
-
-    fn refused(&mut self, context: EventContext<'_>, to: AddressId, packet: &Packet<'_>) {
-        if context.slot == self.slot {
-            self.send_failed(context, to, packet);
-        }
-    }
-
-    fn accepted(&mut self, context: EventContext<'_>, stream: u32, from: AddressId, token: u32) {
-        if context.slot == self.slot
-            && let Some(text) = self.memberlist.accepted(stream, from, token)
-        {
-            self.log_memberlist(context.now, Level::Debug, text);
-        }
-    }
-
-    fn unreadable(&mut self, context: EventContext<'_>, from: Source, why: RejectReason) {
-        if context.slot == self.slot {
-            let text = self.memberlist.unreadable(from, why);
-            self.log_memberlist(context.now, Level::Err, text);
-        }
-    }
-
-    fn join_called(&mut self, context: EventContext<'_>, through: &[AddressId]) {
-        let Some(serf) = self.memberlist.config.serf.filter(|_| context.slot == self.slot) else {
-            return;
-        };
-        let addresses: Vec<String> =
-            through.iter().map(|&a| self.memberlist.address_text(a)).collect();
-        let (addresses, replay) = (addresses.join(" "), serf.replay_on_join);
-        let text = format_args!("joining: [{addresses}] replay: {replay}");
-        self.log_agent(context.now, Level::Info, text);
-    }
-
-    fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
+    fn on_process(&mut self, context: EventContext<'_>, name: MemberId, started: bool) {
         if let Some(running) = self.running.get_mut(context.slot.index()) {
-            *running = what == "started";
+            *running = started;
         }
         self.names.insert(context.slot, context.interner.name(name).to_owned());
         self.memberlist.process(name, context.slot);
@@ -510,20 +526,7 @@ impl Watch for Log<'_> {
         }
     }
 
-    fn process_info(&mut self, context: EventContext<'_>, _: AttributesId, config: &Config) {
-        if context.slot == self.slot {
-            self.memberlist.config = config.clone();
-        }
-    }
-
-    fn leave_called(&mut self, context: EventContext<'_>) {
-        if context.slot == self.slot {
-            (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
-            self.log_agent(context.now, Level::Info, "requesting graceful leave from Serf");
-        }
-    }
-
-    fn script(&mut self, now: Time, entry: &str, _verb: &'static str, slots: &[Slot]) {
+    fn on_script(&mut self, now: Time, entry: &str, slots: &[Slot]) {
         let found = self.plan.timeline.iter().find(|e| e.id == entry);
         if let Some(Action::Serf { what: SerfAction::ForceLeave { by, prune }, .. }) =
             found.map(|e| &e.action)

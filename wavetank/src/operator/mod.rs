@@ -59,10 +59,11 @@ impl OperatorView {
     ) -> Self {
         let (plan, port) = (&scenario.plan, scenario.preset.port);
         let end = plan.duration.min(time.saturating_add(1));
-        let mut sim = Simulation::new(plan, seed, Log::new(scenario, slot, level));
+        let mut log = Log::new(scenario, slot, level);
+        let mut sim = Simulation::watched(plan, seed, &mut log);
         sim.advance(Time(end));
-        let is_running = sim.host(slot).is_running();
-        let members = match (is_running, sim.serf(slot)) {
+        let is_running = sim.lan().host(slot).is_running();
+        let members = match (is_running, sim.lan().serf(slot)) {
             (false, _) => Vec::new(),
             (true, Some(_)) => tables::serf_members(&sim, slot, port),
             (true, None) => tables::members(&sim, slot, port),
@@ -74,7 +75,7 @@ impl OperatorView {
         let raft_peers = tables::raft_peers(&sim, slot, port - 1);
         let product = plan.cluster.servers.as_ref().map(|servers| servers.config.product.name());
         let catalog = if is_running { catalog::answers(&sim, plan, slot) } else { Vec::new() };
-        let (_, log) = sim.finish();
+        sim.finish();
         Self {
             notifications: log.notifications.lines(),
             log: log.lines,

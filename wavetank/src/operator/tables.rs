@@ -12,27 +12,23 @@ use wavetank_protocol::{
     time::SECOND,
 };
 use wavetank_reports::document::{Cell, Table};
-use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, watch::Watch};
+use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan};
 
 /// Returns the lines of `serf members`: name, address, status and tags.
-pub(super) fn serf_members<W: Watch>(
-    sim: &Simulation<'_, W>,
-    slot: Slot,
-    port: u16,
-) -> Vec<String> {
-    let (interner, payloads) = (sim.interner(), sim.payloads());
+pub(super) fn serf_members(sim: &Simulation<'_>, slot: Slot, port: u16) -> Vec<String> {
+    let (interner, payloads) = (sim.lan().interner(), sim.lan().payloads());
     let row = |(member, record): (MemberId, serf::members::Record)| {
         let status = record.status.name().to_owned();
         row(interner, port, member, record.attributes, status, |meta| tags(payloads, meta))
     };
-    table(sim.serf_members(slot).into_iter().map(row).collect())
+    table(sim.lan().serf_members(slot).into_iter().map(row).collect())
 }
 
 /// Returns the lines of `operator raft list-peers -stale`, or none if the node is no server.
-pub(super) fn raft_peers<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) -> Vec<String> {
+pub(super) fn raft_peers(sim: &Simulation<'_>, slot: Slot, port: u16) -> Vec<String> {
     let peers = sim.programs().map(|agents| agents.list_peers(slot)).unwrap_or_default();
     let row = |(slot, id, address, is_leader, is_voter): (Slot, String, AddressId, bool, bool)| {
-        let name = sim.interner().name(sim.host(slot).member()).to_owned();
+        let name = sim.lan().interner().name(sim.lan().host(slot).member()).to_owned();
         let state = if is_leader { "leader" } else { "follower" };
         [name, id, address.text(port), state.to_owned(), is_voter.to_string()]
     };
@@ -44,10 +40,10 @@ pub(super) fn raft_peers<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u1
 }
 
 /// Returns the member list of a node without Serf.
-pub(super) fn members<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, port: u16) -> Vec<String> {
-    let interner = sim.interner();
+pub(super) fn members(sim: &Simulation<'_>, slot: Slot, port: u16) -> Vec<String> {
+    let interner = sim.lan().interner();
     let rows = (0..interner.member_count()).map(MemberId).filter_map(|member| {
-        let belief = sim.belief(slot, member)?;
+        let belief = sim.lan().belief(slot, member)?;
         let status = status_name(belief.status).to_owned();
         Some(row(interner, port, member, belief.attributes, status, |_| String::new()))
     });
@@ -60,11 +56,11 @@ const GRPC_PORT: u16 = 9095;
 /// Returns the lines of dskit's ring status page, or none if the node has no ring. As on that page,
 /// an instance's health depends on the node's own clock (`ring/ring_http.go`). A last line gives the
 /// error of writes that lack a quorum.
-pub(super) fn ring<W: Watch>(sim: &Simulation<'_, W>, plan: &Plan, slot: Slot) -> Vec<String> {
-    let Some((config, live)) = sim.config(slot).app.zip(sim.live_replicas(slot)) else {
+pub(super) fn ring(sim: &Simulation<'_>, plan: &Plan, slot: Slot) -> Vec<String> {
+    let Some((config, live)) = sim.lan().config(slot).app.zip(sim.lan().live_replicas(slot)) else {
         return Vec::new();
     };
-    let now = sim.wall_clock(slot);
+    let now = sim.lan().wall_clock(slot);
     let row = |(instance, entry): (&Instance, Entry)| {
         let heartbeat = write_time(entry.version);
         let state = if heartbeat + config.heartbeat_timeout < now {
@@ -78,14 +74,14 @@ pub(super) fn ring<W: Watch>(sim: &Simulation<'_, W>, plan: &Plan, slot: Slot) -
         let age = age.map_or("in the future".to_owned(), |age| format!("{}s ago", age / SECOND));
         let zone = instance.zone.and_then(|group| plan.cluster.groups[group as usize].zone());
         [
-            sim.interner().name(instance.id).to_owned(),
+            sim.lan().interner().name(instance.id).to_owned(),
             zone.unwrap_or("-").to_owned(),
             state.to_owned(),
             instance.address(entry.version).map(|ip| ip.text(GRPC_PORT)).unwrap_or_default(),
             format!("{} ({age})", date(heartbeat)),
         ]
     };
-    let mut rows: Vec<_> = sim.ring(slot).into_iter().map(row).collect();
+    let mut rows: Vec<_> = sim.lan().ring(slot).into_iter().map(row).collect();
     rows.sort_unstable();
     let head = ["Instance ID", "Zone", "State", "Address", "Last Heartbeat"];
     rows.insert(0, head.map(str::to_owned));
@@ -147,20 +143,25 @@ pub(super) fn columns<const N: usize>(rows: Vec<[String; N]>) -> Vec<String> {
 }
 
 /// Returns the `serf info` lines that apply to a simulated agent.
-pub(super) fn info<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, is_agent: bool) -> Vec<String> {
-    let (Some(node), Some(serf)) = (sim.node(slot), sim.serf(slot)) else { return Vec::new() };
+pub(super) fn info(sim: &Simulation<'_>, slot: Slot, is_agent: bool) -> Vec<String> {
+    let (Some(node), Some(serf)) = (sim.lan().node(slot), sim.lan().serf(slot)) else {
+        return Vec::new();
+    };
     let me = node.identity();
     let [member_time, event_time, query_time] = serf.clocks();
     let members = serf.members();
-    let encrypted = sim.config(slot).encryption.is_some();
+    let encrypted = sim.lan().config(slot).encryption.is_some();
     let depth = |queue| serf.depth(queue).to_string();
     let mut lines = Vec::new();
     if is_agent {
-        lines.extend(["agent:".to_owned(), format!("\tname = {}", sim.interner().name(me.me))]);
+        lines.extend([
+            "agent:".to_owned(),
+            format!("\tname = {}", sim.lan().interner().name(me.me)),
+        ]);
     }
     lines.push("serf:".to_owned());
     let keys = [
-        ("coordinate_resets", sim.coordinate_resets(slot).to_string()),
+        ("coordinate_resets", sim.lan().coordinate_resets(slot).to_string()),
         ("encrypted", encrypted.to_string()),
         ("event_queue", depth(QueueName::Event)),
         ("event_time", event_time.to_string()),
@@ -174,8 +175,8 @@ pub(super) fn info<W: Watch>(sim: &Simulation<'_, W>, slot: Slot, is_agent: bool
         ("query_time", query_time.to_string()),
     ];
     lines.extend(keys.iter().map(|(key, value)| format!("\t{key} = {value}")));
-    let meta = sim.interner().attributes(me.attributes).meta;
-    let own_tags = sim.payloads().tags(meta);
+    let meta = sim.lan().interner().attributes(me.attributes).meta;
+    let own_tags = sim.lan().payloads().tags(meta);
     if !own_tags.is_empty() {
         lines.push("tags:".to_owned());
         lines.extend(own_tags.iter().map(|(k, v)| format!("\t{k} = {}", shortened(v))));

@@ -298,7 +298,7 @@ impl Messages {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::{Slot, cluster::Simulation, watch::NoWatch};
+    use wavetank_sim_core::{Slot, cluster::Simulation};
 
     use crate::{Scenario, replay::Recorder};
 
@@ -316,8 +316,8 @@ mod tests {
                  timeline: [{{at: 1s, {act}}}]\n"
             );
             let plan = Scenario::raw("a", &text).check().expect("a scenario").plan;
-            let (outcome, recorder) = Simulation::run(&plan, 1, Recorder::new(&plan));
-            let (unwatched, _) = Simulation::run(&plan, 1, NoWatch);
+            let (outcome, recorder) = Simulation::run_watched(&plan, 1, Recorder::new(&plan));
+            let unwatched = Simulation::run(&plan, 1);
             assert_eq!(outcome.digest, unwatched.digest, "{preset}");
             let mut spreads = recorder.messages.spreads.values().flatten();
             let has =
@@ -333,7 +333,7 @@ mod tests {
              timeline: [{timeline}]\n"
         );
         let plan = Scenario::raw("a", &text).check().expect("a scenario").plan;
-        Simulation::run(&plan, 1, Recorder::new(&plan)).1
+        Simulation::run_watched(&plan, 1, Recorder::new(&plan)).1
     }
 
     #[test]

@@ -109,6 +109,6 @@ impl Default for Filter {
 pub fn run(plan: &Plan, seed: u64, filter: Filter) -> (Outcome, String) {
     let write_error = Cell::new(None);
     let writer = TraceWriter::new(Vec::new(), plan, seed, filter, &write_error);
-    let (outcome, writer) = Simulation::run(plan, seed, writer);
+    let (outcome, writer) = Simulation::run_watched(plan, seed, writer);
     (outcome, String::from_utf8_lossy(&writer.into_inner()).into_owned())
 }

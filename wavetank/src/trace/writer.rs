@@ -15,14 +15,17 @@ use wavetank_protocol::{
     config::RejectReason,
     message::{Message, MessageKind, Packet, Primary, Purpose},
     serf::event::QueueName,
-    swim::{Event, Node, ProbeEnd, Refusal, Source, StreamError, StreamKind, Via},
+    swim::{Event, ProbeEnd, Refusal, StreamError, StreamKind, Via},
 };
 use wavetank_sim_core::{
     Slot,
     net::{DropReason, Net},
     plan::{Action, Plan, Start},
     sanitize::sanitize_json,
-    watch::{AppStep, EventContext, NodeFault, Record, SerfStep, StreamStep, Transit, Watch},
+    watch::{
+        self, AppStep, Detail, EventContext, NodeFault, Record, SerfStep, StreamStep, Transit,
+        Watch,
+    },
 };
 
 use super::{Filter, LineKind, network::RoundTrips};
@@ -402,10 +405,53 @@ impl<'a, O: Write> TraceWriter<'a, O> {
 }
 
 impl<O: Write> Watch for TraceWriter<'_, O> {
-    /// Enables the packet, stream, timer and attribute callbacks.
-    const DETAILED: bool = true;
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
 
-    fn serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        match event {
+            watch::Event::Serf(step) => self.on_serf(context, step),
+            watch::Event::App(step) => self.on_app(context, step),
+            watch::Event::Sent { to, packet, transit } => {
+                self.on_sent(context, to, packet, transit)
+            }
+            watch::Event::Refused { to, packet } => self.on_refused(context, to, packet),
+            watch::Event::Unreadable { why, .. } => self.on_unreadable(context, why),
+            watch::Event::Delivered { from, packet } => self.on_delivered(context, from, packet),
+            watch::Event::Lost { to, packet, why } => self.on_lost(context, to, packet, why),
+            watch::Event::Swim(event) => self.on_swim(context, event),
+            watch::Event::Woke => self.on_woke(context),
+            watch::Event::Stream { to, step } => self.on_stream(context, to, step),
+            watch::Event::Process { member: name, started } => {
+                self.on_process(context, name, started)
+            }
+            watch::Event::ProcessInfo { attributes, config } => {
+                self.on_process_info(context, attributes, config)
+            }
+            watch::Event::Converged(slots) => self.on_converged(context.now, slots),
+            watch::Event::LeaveCalled => self.on_leave_called(context),
+            watch::Event::Program(record) => self.on_program(context, record),
+            watch::Event::NodeFault { fault, begins } => self.on_node_fault(context, fault, begins),
+            watch::Event::Queue(depth) => self.on_queue(context, depth),
+            watch::Event::Script { entry, action: verb, slots } => {
+                self.on_script(context.now, entry, verb, slots)
+            }
+            watch::Event::ScriptContinued { occurrence, slots } => {
+                self.on_script_continued(context.now, occurrence, slots)
+            }
+            watch::Event::Network(net) => self.on_network(context.now, net),
+            watch::Event::Reachability { sides, apart } => {
+                self.on_reachability(context.now, sides, apart)
+            }
+            watch::Event::ScriptEnded { entry } => self.on_script(context.now, entry, "end", &[]),
+            watch::Event::Accepted { .. } | watch::Event::JoinCalled(_) => {}
+        }
+    }
+}
+
+impl<O: Write> TraceWriter<'_, O> {
+    pub(crate) fn on_serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
         match step {
             SerfStep::Event(event) => {
                 if self.begin_at_node(context, LineKind::Serf) {
@@ -438,7 +484,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
+    pub(crate) fn on_app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
         let is_queue = matches!(step, AppStep::Queue(_));
         if is_queue && self.begin_at_node(context, LineKind::Queue) {
             self.put("queue", "broadcast").app_step(context.interner, step).end();
@@ -447,7 +493,13 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, transit: Transit) {
+    pub(crate) fn on_sent(
+        &mut self,
+        context: EventContext<'_>,
+        to: Slot,
+        packet: &Packet<'_>,
+        transit: Transit,
+    ) {
         if self.begin_at_node(context, LineKind::Sent) {
             self.slot("to", context.interner, to).packet(context.interner, packet);
             if let Ok(delay) = transit.delay {
@@ -460,26 +512,36 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn refused(&mut self, context: EventContext<'_>, to: AddressId, packet: &Packet<'_>) {
+    pub(crate) fn on_refused(
+        &mut self,
+        context: EventContext<'_>,
+        to: AddressId,
+        packet: &Packet<'_>,
+    ) {
         if self.begin_at_node(context, LineKind::Other) {
             self.what("send refused").put("address", to.ip()).put("bytes", packet.len).end();
         }
     }
 
-    fn unreadable(&mut self, context: EventContext<'_>, _from: Source, why: RejectReason) {
+    pub(crate) fn on_unreadable(&mut self, context: EventContext<'_>, why: RejectReason) {
         if self.begin_at_node(context, LineKind::Other) {
             let why = if matches!(why, RejectReason::Label(_)) { "label" } else { "key" };
             self.what("unreadable").put("why", why).end();
         }
     }
 
-    fn delivered(&mut self, context: EventContext<'_>, from: Slot, packet: &Packet<'_>) {
+    pub(crate) fn on_delivered(
+        &mut self,
+        context: EventContext<'_>,
+        from: Slot,
+        packet: &Packet<'_>,
+    ) {
         if self.begin_at_node(context, LineKind::Delivered) {
             self.slot("from", context.interner, from).packet(context.interner, packet).end();
         }
     }
 
-    fn lost(
+    pub(crate) fn on_lost(
         &mut self,
         context: EventContext<'_>,
         to: Slot,
@@ -501,7 +563,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn event(&mut self, context: EventContext<'_>, event: &Event) {
+    pub(crate) fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         let kind = match event {
             Event::BeliefChanged { .. } | Event::Reaped { .. } => LineKind::State,
             Event::Probing { .. } | Event::IndirectProbe { .. } | Event::Probed { .. } => {
@@ -522,13 +584,13 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn woke(&mut self, context: EventContext<'_>, _node: &Node) {
+    pub(crate) fn on_woke(&mut self, context: EventContext<'_>) {
         if self.begin_at_node(context, LineKind::Timer) {
             self.end();
         }
     }
 
-    fn stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
+    pub(crate) fn on_stream(&mut self, context: EventContext<'_>, to: Slot, step: StreamStep) {
         let load = match step.kind {
             StreamKind::Ping => "ping",
             StreamKind::State => "push/pull",
@@ -543,24 +605,22 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn process(&mut self, context: EventContext<'_>, name: MemberId, what: &'static str) {
+    pub(crate) fn on_process(&mut self, context: EventContext<'_>, name: MemberId, started: bool) {
         let slot = context.slot.index();
         if slot >= self.last_reported.len() {
             self.last_reported.resize(slot + 1, LastReported::default());
         }
         self.last_reported[slot] = LastReported { member: Some(name), ..LastReported::default() };
         if self.begin_at_node(context, LineKind::Process) {
-            self.what(what);
-            if what == "started"
-                && context.interner.name(name) != self.plan.cluster.name(context.slot)
-            {
+            self.what(if started { "started" } else { "stopped" });
+            if started && context.interner.name(name) != self.plan.cluster.name(context.slot) {
                 self.write_name_owner(context, name);
             }
             self.end();
         }
     }
 
-    fn process_info(
+    pub(crate) fn on_process_info(
         &mut self,
         context: EventContext<'_>,
         attributes: AttributesId,
@@ -586,7 +646,7 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         self.end();
     }
 
-    fn converged(&mut self, now: Time, slots: &[Slot]) {
+    pub(crate) fn on_converged(&mut self, now: Time, slots: &[Slot]) {
         if self.begin(now, LineKind::State) {
             self.what("known to each other");
             self.key("nodes");
@@ -595,13 +655,13 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn leave_called(&mut self, context: EventContext<'_>) {
+    pub(crate) fn on_leave_called(&mut self, context: EventContext<'_>) {
         if self.begin_at_node(context, LineKind::Process) {
             self.what("leaves").end();
         }
     }
 
-    fn program(&mut self, context: EventContext<'_>, record: &Record) {
+    pub(crate) fn on_program(&mut self, context: EventContext<'_>, record: &Record) {
         if self.begin_at_node(context, LineKind::Other) {
             self.what(record.what);
             for (key, value) in &record.fields {
@@ -618,17 +678,22 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         }
     }
 
-    fn node_fault(&mut self, context: EventContext<'_>, fault: NodeFault, begins: bool) {
+    pub(crate) fn on_node_fault(
+        &mut self,
+        context: EventContext<'_>,
+        fault: NodeFault,
+        begins: bool,
+    ) {
         if self.begin_at_node(context, LineKind::Process) {
             self.what(if begins { "suffers" } else { "recovers" }).put("fault", fault.name()).end();
         }
     }
 
-    fn queue(&mut self, context: EventContext<'_>, depth: u32) {
+    pub(crate) fn on_queue(&mut self, context: EventContext<'_>, depth: u32) {
         self.queue_line(context, None, depth);
     }
 
-    fn script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
+    pub(crate) fn on_script(&mut self, now: Time, entry: &str, verb: &'static str, slots: &[Slot]) {
         let count = self.occurrences.entry(entry.to_owned()).or_default();
         // All occurrences of an event have the same duration, so they end in start order.
         let occurrences = if verb == "end" { &mut count.ended } else { &mut count.started };
@@ -637,15 +702,20 @@ impl<O: Write> Watch for TraceWriter<'_, O> {
         self.script_line(now, (entry, occurrence), verb, slots);
     }
 
-    fn script_continued(&mut self, now: Time, occurrence: (&str, u32), slots: &[Slot]) {
+    pub(crate) fn on_script_continued(
+        &mut self,
+        now: Time,
+        occurrence: (&str, u32),
+        slots: &[Slot],
+    ) {
         self.script_line(now, occurrence, "goes on", slots);
     }
 
-    fn network(&mut self, now: Time, net: &Net) {
+    pub(crate) fn on_network(&mut self, now: Time, net: &Net) {
         self.round_trips(now, net);
     }
 
-    fn reachability(&mut self, now: Time, sides: &[Vec<Slot>], apart: &[(u32, u32)]) {
+    pub(crate) fn on_reachability(&mut self, now: Time, sides: &[Vec<Slot>], apart: &[(u32, u32)]) {
         if self.begin(now, LineKind::Reach) {
             self.groups("groups", sides);
             // Index pairs into `sides` that cannot exchange data directly by UDP or TCP.

@@ -5,10 +5,7 @@ use std::cell::Cell;
 use wavetank::{
     Scenario,
     protocol::Time,
-    sim_core::{
-        cluster::{MemoryLimit, Simulation},
-        watch::NoWatch,
-    },
+    sim_core::cluster::{MemoryLimit, Simulation},
 };
 
 thread_local! {
@@ -26,10 +23,10 @@ fn a_brief_peak_within_one_action_ends_the_run() {
     let text = "version: 1\nname: x\nduration: 10s\ncluster: {nodes: 50}\n\
                 timeline: [{at: 0s, send: {nodes: all, to: all}}]\n";
     let plan = Scenario::parse(text).expect("a scenario").check().expect("a plan").plan;
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
-    sim.limit_memory(MemoryLimit { in_use: brief_peak, max: 0 });
+    let mut sim = Simulation::new(&plan, 1);
+    sim.lan_mut().limit_memory(MemoryLimit { in_use: brief_peak, max: 0 });
     sim.advance(Time(plan.duration));
-    assert!(sim.exceeds_memory());
+    assert!(sim.lan_mut().exceeds_memory());
     assert_eq!(sim.now(), Time(0));
-    assert!(sim.effects() < 50 * 49, "{} effects", sim.effects());
+    assert!(sim.lan().effects() < 50 * 49, "{} effects", sim.lan().effects());
 }

@@ -7,7 +7,7 @@ use wavetank::{
 };
 use wavetank_protocol::{Compat, time::SECOND};
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome, watch::NoWatch};
+use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome};
 
 pub fn scenario(
     cluster: &str,
@@ -23,7 +23,7 @@ pub fn scenario(
 
 pub fn run(cluster: &str, duration: &str, timeline: &[&str]) -> Outcome {
     let checked = scenario(cluster, duration, timeline).expect("a valid scenario");
-    Simulation::run(&checked.plan, 1, NoWatch).0
+    Simulation::run(&checked.plan, 1)
 }
 
 pub fn count(outcome: &Outcome, metric: &str) -> u64 {
@@ -125,7 +125,7 @@ fn address_of_takes_a_free_address_and_refuses_one_in_use() {
         let join = "{at: 9s, join: {nodes: node-2, address_of: node-1}}";
         let timeline = [restart.as_str(), "{at: 6s, crash: node-2}", join];
         let checked = scenario("{nodes: 3}", "10s", &timeline).expect("valid");
-        let (outcome, _) = Simulation::run(&checked.plan, 1, NoWatch);
+        let outcome = Simulation::run(&checked.plan, 1);
         assert_eq!(outcome.happened.iter().any(|entry| entry.verb == "refused"), is_refused);
         let view = OperatorView::new(&checked, 1, Slot(2), 10 * SECOND, Level::Info);
         let has_address = view.members.iter().any(|line| line.starts_with("node-2  10.0.0.2:"));

@@ -12,7 +12,6 @@ use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
     outcome::{Incident, Outcome},
-    watch::NoWatch,
 };
 
 use crate::product_rules::{count, run, scenario};
@@ -85,23 +84,24 @@ fn quorum_losses_match_the_rings_at_all_times() {
         "{at: 200s, set-config: {nodes: node-0, by: live, config: {replication_factor: 2}}}",
     ];
     let plan = scenario(cluster, "210s", &timeline).expect("a valid scenario").plan;
-    let mut sim = Simulation::new(&plan, 1, NoWatch);
+    let mut sim = Simulation::new(&plan, 1);
     let mut samples = Vec::new();
     for time in (0..420).map(|step| (250 + step * 500) * MILLISECOND) {
         sim.advance(Time(time));
         let fails = |slot: &Slot| {
-            let ring = sim.ring(*slot);
-            let timeout = sim.config(*slot).app.expect("a ring").heartbeat_timeout;
+            let ring = sim.lan().ring(*slot);
+            let timeout = sim.lan().config(*slot).app.expect("a ring").heartbeat_timeout;
             let expiry = |version| wavetank_protocol::app::ring::write_time(version) + timeout;
-            let old = ring.iter().filter(|(_, e)| expiry(e.version) < sim.wall_clock(*slot));
-            let factor = sim.config(*slot).app.expect("a ring").replication_factor as usize;
+            let old = ring.iter().filter(|(_, e)| expiry(e.version) < sim.lan().wall_clock(*slot));
+            let factor = sim.lan().config(*slot).app.expect("a ring").replication_factor as usize;
             old.count() + factor / 2 + 1 > factor
         };
-        let serves = |slot: &Slot| sim.host(*slot).is_running() && !sim.host(*slot).is_frozen();
+        let serves =
+            |slot: &Slot| sim.lan().host(*slot).is_running() && !sim.lan().host(*slot).is_frozen();
         samples.push((time, Slot::all(5).filter(serves).any(|slot| fails(&slot))));
     }
     sim.advance(Time(plan.duration));
-    let (outcome, _) = sim.finish();
+    let outcome = sim.finish();
     let losses = losses(&outcome);
     assert!(losses.len() >= 5, "{losses:?}");
     for (time, fails) in samples {

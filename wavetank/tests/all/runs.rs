@@ -8,7 +8,8 @@ use std::{
 };
 
 use wavetank::{
-    Format, Options, Progress, RenderOptions, Scenario, reports::plots::PlanFacts, watch::NoWatch,
+    Format, Options, Progress, RenderOptions, Scenario, reports::plots::PlanFacts,
+    sim_core::cluster::Simulation,
 };
 
 const SMALL: &str = "version: 1
@@ -63,7 +64,7 @@ timeline:
 fn watching_a_run_does_not_change_it() {
     let report = small().run().expect("a report");
     for run in &report.runs {
-        let (outcome, _) = small().seed(run.seed).watch(run.seed, NoWatch).expect("a run");
+        let outcome = Simulation::run(&small().seed(run.seed).check().unwrap().plan, run.seed);
         assert_eq!(outcome.digest, run.digest, "seed {}", run.seed);
     }
 }

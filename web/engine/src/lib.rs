@@ -199,17 +199,18 @@ fn json(value: &impl Serialize) -> String {
 
 /// Runs and records one seed. Fails if the run exceeds [`MAX_EFFECTS`].
 fn simulate(plan: &Plan, seed: u64) -> Result<(Outcome, replay::Recorder), String> {
-    let mut simulation = Simulation::new(plan, seed, replay::Recorder::new(plan));
+    let mut recorder = replay::Recorder::new(plan);
+    let mut simulation = Simulation::watched(plan, seed, &mut recorder);
     let end = Time(plan.duration);
     while simulation.now() < end {
         simulation.advance((simulation.now() + STEP).min(end));
-        if simulation.effects() > MAX_EFFECTS {
+        if simulation.lan().effects() > MAX_EFFECTS {
             return Err(
                 "this scenario has too much activity for the playground; use `wavetank run` instead".to_owned()
             );
         }
     }
-    Ok(simulation.finish())
+    Ok((simulation.finish(), recorder))
 }
 
 /// Pools runs, given one per line, into a report.

@@ -32,7 +32,6 @@ use crate::{
     },
     plan::Plan,
     views::NodeView,
-    watch::Watch,
 };
 use app::measures::AppMeasures;
 pub use data::DelegateData;
@@ -95,7 +94,7 @@ impl ApplicationCall<'_> {
     }
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Returns the delegate of the node on a slot.
     #[inline]
     pub(crate) fn delegate(&self, slot: Slot) -> &Delegate {

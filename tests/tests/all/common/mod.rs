@@ -6,7 +6,10 @@ use std::{fmt::Write as _, fs, path::Path};
 
 use wavetank::Scenario;
 use wavetank_scenarios::{Overrides, Source, load};
-use wavetank_sim_core::plan::Plan;
+use wavetank_sim_core::{
+    plan::Plan,
+    watch::{Detail, Event, EventContext, Watch},
+};
 
 /// Parses a scenario into a plan. Panics with the errors and the text if it is invalid.
 pub fn plan(text: &str) -> Plan {
@@ -41,4 +44,26 @@ pub fn fixtures(folder: &str) -> Vec<(String, Scenario)> {
     paths.sort();
     let name = |path: &Path| path.file_stem().unwrap().to_string_lossy().into_owned();
     paths.iter().map(|path| (name(path), Scenario::load(path).unwrap())).collect()
+}
+
+/// A watcher that counts the events that it receives at a level of detail.
+pub struct EventCounter {
+    detail: Detail,
+    pub events: u64,
+}
+
+impl EventCounter {
+    pub fn new(detail: Detail) -> Self {
+        Self { detail, events: 0 }
+    }
+}
+
+impl Watch for EventCounter {
+    fn detail(&self) -> Detail {
+        self.detail
+    }
+
+    fn event(&mut self, _: EventContext<'_>, _: Event<'_>) {
+        self.events += 1;
+    }
 }

@@ -33,7 +33,7 @@ use crate::{
     Slot,
     net::Leg,
     views::NodeView,
-    watch::{AppStep, Watch},
+    watch::{self, AppStep, emit},
 };
 pub use metrics::{AppCounts, FAMILIES, METRICS, SPREAD_TIMES};
 
@@ -112,7 +112,7 @@ impl Kernel {
     }
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Returns the non-Serf application of the node on a slot, if any.
     pub fn app(&self, slot: Slot) -> Option<&App> {
         match self.delegate(slot) {
@@ -217,7 +217,7 @@ impl<W: Watch> Pool<'_, W> {
         if let Some(app) = self.app(slot) {
             let depth = app.queued();
             if self.kernel.metrics.update_app_queue(slot, self.kernel.now, depth) {
-                self.watch.app(event_context!(self, slot), AppStep::Queue(depth));
+                emit!(self, slot, watch::Event::App(AppStep::Queue(depth)));
             }
         }
         if !self.kernel.delegates.app.is_empty() {
@@ -241,7 +241,7 @@ impl<W: Watch> Pool<'_, W> {
             if let Some((a, b)) = digest_words(&event) {
                 self.kernel.record_effect(slot, EffectKind::App, a, b);
             }
-            self.watch.app(event_context!(self, slot), AppStep::Event(&event));
+            emit!(self, slot, watch::Event::App(AppStep::Event(&event)));
             let cluster = cluster_ref!(self);
             self.kernel.metrics.on_app_event(slot, &event, &cluster);
             self.release_waiting_entries();

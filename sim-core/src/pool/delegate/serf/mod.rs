@@ -40,7 +40,7 @@ use crate::{
     host::SlowPathReason,
     plan::Plan,
     views::{NodeView, Views},
-    watch::{SerfStep, Watch},
+    watch::{self, Detail, SerfStep, emit},
 };
 pub use measures::SerfCounts;
 pub use metrics::{EVENT_TIMES, FAMILIES, METRICS, QUERY_TIMES};
@@ -117,7 +117,7 @@ impl SerfOutbox for NodeOutbox<'_> {
     }
 }
 
-impl<W: Watch> Pool<'_, W> {
+impl Pool<'_> {
     /// Returns the Serf node running on a slot, if any.
     pub fn serf(&self, slot: Slot) -> Option<&Serf> {
         match self.delegate(slot) {
@@ -352,12 +352,11 @@ impl<W: Watch> Pool<'_, W> {
             if let Some(measures) = &mut self.kernel.metrics.delegates.serf {
                 measures.periodic.update(slot, self.kernel.now, depths, clocks);
             }
-            if W::DETAILED {
-                let context = event_context!(self, slot);
+            if self.watcher.wants(Detail::Packets) {
                 for (queue, depth) in QueueName::ALL.into_iter().zip(depths) {
-                    self.watch.serf(context, SerfStep::Queue(queue, depth));
+                    emit!(self, slot, watch::Event::Serf(SerfStep::Queue(queue, depth)));
                 }
-                self.watch.serf(context, SerfStep::Clocks(clocks));
+                emit!(self, slot, watch::Event::Serf(SerfStep::Clocks(clocks)));
             }
             let is_blocked =
                 self.nodes[slot.index()].as_ref().is_some_and(Node::is_delegate_blocked);
@@ -378,11 +377,10 @@ impl<W: Watch> Pool<'_, W> {
 
     /// Reports the coordinate of the node on a slot to a watcher.
     pub(crate) fn report_coordinate(&mut self, slot: Slot) {
-        if W::DETAILED
+        if self.watcher.wants(Detail::Packets)
             && let Some(&coordinate) = self.coordinate(slot)
         {
-            let context = event_context!(self, slot);
-            self.watch.serf(context, SerfStep::Coordinate(&coordinate));
+            emit!(self, slot, watch::Event::Serf(SerfStep::Coordinate(&coordinate)));
         }
     }
 
@@ -404,7 +402,7 @@ impl<W: Watch> Pool<'_, W> {
     fn handle_serf_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.serf.pending_events);
         for event in events.drain(..) {
-            self.watch.serf(event_context!(self, slot), SerfStep::Event(&event));
+            emit!(self, slot, watch::Event::Serf(SerfStep::Event(&event)));
             if matches!(event, Event::Coordinate { .. }) {
                 self.report_coordinate(slot);
             }

@@ -95,23 +95,23 @@ fmt: ## Format the code
 	$(CARGO) fmt --all
 
 fidelity: ## Compare with measurements of real clusters (15m)
-	$(CARGO) run --release --quiet -p wavetank-tests --bin fidelity
+	$(CARGO) run --release --quiet -p wavetank-tests -- fidelity
 
 real-serf: ## Compare with real Serf agents on loopback (5m)
-	$(CARGO) run --release --quiet -p wavetank-tests --bin real_serf
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-serf
 
 real-alertmanager: ## Compare with real Alertmanagers (10m; needs alertmanager)
-	$(CARGO) run --release --quiet -p wavetank-tests --bin real_alertmanager
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-alertmanager
 
 real-consul: ## Compare with real Consul servers (3m; needs consul)
-	$(CARGO) run --release --quiet -p wavetank-tests --bin real_consul
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-consul
 
 interop: build ## Let real Serf and Consul agents join simulated clusters (5m; needs both)
 	$(CARGO) build --release --quiet -p wavetank-protocol --example agent
-	$(CARGO) run --quiet -p wavetank-tests --bin interop -- $(TARGET)/release $(CASE)
+	$(CARGO) run --quiet -p wavetank-tests -- interop $(TARGET)/release $(CASE)
 
 real-memberlist: ## Compare with the real memberlist library (5m; needs Go 1.25)
-	$(CARGO) run --release --quiet -p wavetank-tests --bin real_memberlist -- --seconds $(or $(SECONDS),8) \
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-memberlist --seconds $(or $(SECONDS),8) \
 		$(if $(CELL),--cell '$(CELL)')
 
 bench: ## Benchmark against a bare event loop and foca
@@ -131,18 +131,18 @@ fuzz-peers: ## Send a million hostile messages to the library and to `serve` (8m
 	PEER_INPUTS=1000000 $(CARGO) test --quiet -p wavetank-tests --test allocation hostile_peers -- --nocapture
 
 fuzz: fuzz-peers ## Fuzz the wire format, the scenario parser and the CLI (40m)
-	$(CARGO) run --profile vopr --quiet -p wavetank-tests --bin fuzz_scenarios -- --inputs 1000000
+	$(CARGO) run --profile vopr --quiet -p wavetank-tests -- fuzz-scenarios --inputs 1000000
 	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-cli --test program hostile
 	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --lib configurations
 
 recount: ## Recompute the metrics of random scenarios from their traces (10m)
-	$(CARGO) run --quiet -p wavetank-tests --bin recount
+	$(CARGO) run --quiet -p wavetank-tests -- recount
 
 calibration: ## Check confidence intervals against a large-sample truth (3m)
-	$(CARGO) run --quiet --release -p wavetank-tests --bin calibration
+	$(CARGO) run --quiet --release -p wavetank-tests -- calibration
 
 tuning: ## Check the advice of `wavetank tune` on 20 problems (5m)
-	$(CARGO) run --quiet --release -p wavetank-tests --bin tuning
+	$(CARGO) run --quiet --release -p wavetank-tests -- tuning
 
 remedies: ## Check the first suggestion of `explain` on 100 fresh seeds (2m)
 	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all the_first_suggestion -- --ignored --nocapture

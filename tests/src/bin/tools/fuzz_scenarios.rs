@@ -12,16 +12,16 @@ use wavetank_tests::fuzz;
 /// Inputs that take longer than this are reported as failures.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-fn main() {
+pub fn main() {
     let (mut inputs, mut seed, mut only) = (1_000_000, 1, None);
-    let mut args = std::env::args().skip(1);
+    let mut args = crate::args();
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next().and_then(|n| n.parse::<u64>().ok())) {
             ("--inputs", Some(n)) => inputs = n,
             ("--seed", Some(n)) => seed = n,
             ("--only", Some(n)) => only = Some(n),
             _ => {
-                eprintln!("usage: fuzz_scenarios [--inputs N] [--seed S] [--only NUMBER]");
+                eprintln!("usage: tools fuzz-scenarios [--inputs N] [--seed S] [--only NUMBER]");
                 std::process::exit(2);
             }
         }

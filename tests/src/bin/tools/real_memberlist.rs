@@ -13,7 +13,7 @@ use wavetank_tests::{
     },
 };
 
-const USAGE: &str = "usage: real_memberlist [--seconds S] [--only SUBSTRING] [--cell JSON] [--seed N]
+const USAGE: &str = "usage: tools real-memberlist [--seconds S] [--only SUBSTRING] [--cell JSON] [--seed N]
   --seconds  wall time per experiment (default: 8, about 5 minutes in total)
   --cell     run a custom experiment, such as '{\"kind\":\"crash\",\"nodes\":100,\"times\":5}'
 environment: GO (path to go), MEMBERLIST (directory that contains src/github.com/hashicorp/memberlist)";
@@ -27,7 +27,7 @@ struct Options {
 
 fn options() -> Result<Options, String> {
     let mut options = Options { seconds: 8.0, only: String::new(), cell: None, seed: 1 };
-    let mut args = std::env::args().skip(1);
+    let mut args = crate::args();
     while let Some(option) = args.next() {
         let value = args.next().ok_or_else(|| format!("`{option}` requires a value\n{USAGE}"))?;
         let wrong = |e: String| format!("{option} {value}: {e}\n{USAGE}");
@@ -48,7 +48,7 @@ fn options() -> Result<Options, String> {
 /// Number of simulated clusters per real cluster. Simulation is cheaper.
 const SIMULATED_PER_REAL: usize = 5;
 
-fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     match compare() {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(99),

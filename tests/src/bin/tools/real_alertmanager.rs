@@ -17,9 +17,9 @@ const LIMIT: Duration = Duration::from_secs(590);
 /// Number of simulations of each case.
 const SEEDS: u64 = 200;
 
-const USAGE: &str = "usage: real_alertmanager [--only SUBSTRING] [--program PATH]";
+const USAGE: &str = "usage: tools real-alertmanager [--only SUBSTRING] [--program PATH]";
 
-fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     match compare() {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),
@@ -33,7 +33,7 @@ fn main() -> ExitCode {
 /// Prints the comparison and returns whether every row agrees.
 fn compare() -> Result<bool, String> {
     let (mut only, mut path) = (String::new(), None);
-    let mut args = std::env::args().skip(1);
+    let mut args = crate::args();
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next()) {
             ("--only", Some(part)) => only = part,

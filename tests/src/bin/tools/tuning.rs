@@ -105,7 +105,7 @@ fn check((preset, nodes, loss, threshold): (&str, u32, &str, &str)) -> Result<Ou
     Ok(outcome)
 }
 
-fn main() -> Result<(), Error> {
+pub fn main() -> Result<(), Error> {
     let (mut confirmed, mut failed, mut hidden) = (0, 0, 0);
     for problem @ (preset, nodes, loss, threshold) in PROBLEMS {
         let outcome = check(problem)?;

@@ -1,6 +1,6 @@
 //! `make interop`: checks Wavetank against real `serf` and `consul` binaries on loopback.
 //!
-//! Usage: `interop DIRECTORY [CASE...]`, where the directory has `wavetank` and `examples/agent`.
+//! Usage: `tools interop DIRECTORY [CASE...]`, where the directory has `wavetank` and `examples/agent`.
 
 use std::{path::Path, process::ExitCode, thread, time::Duration};
 
@@ -12,7 +12,7 @@ use wavetank_tests::{
 /// The time after which all external processes are killed.
 const TIME_LIMIT: Duration = Duration::from_secs(420);
 
-fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     match run() {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(99),
@@ -25,8 +25,9 @@ fn main() -> ExitCode {
 
 /// Returns whether all selected cases pass.
 fn run() -> Result<bool, String> {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let (binaries, wanted) = args.split_first().ok_or("usage: interop DIRECTORY [CASE...]")?;
+    let args: Vec<String> = crate::args().collect();
+    let (binaries, wanted) =
+        args.split_first().ok_or("usage: tools interop DIRECTORY [CASE...]")?;
     let binaries =
         std::fs::canonicalize(binaries).map_err(|error| format!("{binaries}: {error}"))?;
     if let Some(unknown) = wanted.iter().find(|name| CASES.iter().all(|case| case.0 != *name)) {

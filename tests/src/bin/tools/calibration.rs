@@ -2,9 +2,9 @@
 
 use wavetank_tests::calibration::{Population, Row};
 
-fn main() -> Result<(), wavetank::Error> {
-    let Ok(trials) = std::env::args().nth(1).map_or(Ok(500), |n| n.parse::<u64>()) else {
-        eprintln!("usage: calibration [TRIALS]");
+pub fn main() -> Result<(), wavetank::Error> {
+    let Ok(trials) = crate::args().next().map_or(Ok(500), |n| n.parse::<u64>()) else {
+        eprintln!("usage: tools calibration [TRIALS]");
         std::process::exit(2);
     };
     let mut populations = Population::synthetic(5000);

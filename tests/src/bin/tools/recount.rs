@@ -2,10 +2,10 @@
 
 use wavetank_tests::recount::campaign::{self, Campaign};
 
-fn main() {
+pub fn main() {
     let mut campaign = Campaign { scenarios: 2000, seed: 1 };
     let mut only = None;
-    let mut args = std::env::args().skip(1);
+    let mut args = crate::args();
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next().and_then(|n| n.parse::<u64>().ok())) {
             ("--scenarios", Some(n)) => campaign.scenarios = n,
@@ -15,7 +15,7 @@ fn main() {
             ("--consul", Some(n)) => only = Some(campaign.consul(n)),
             _ => {
                 eprintln!(
-                    "usage: recount [--scenarios N] [--seed S] [--only N | --application N | --consul N]"
+                    "usage: tools recount [--scenarios N] [--seed S] [--only N | --application N | --consul N]"
                 );
                 std::process::exit(2);
             }

@@ -53,7 +53,7 @@ const CASES: [Case; 3] = [
 /// The time in seconds from the fault to a new leader, and the number of terms that it took.
 type Trial = (f64, f64);
 
-fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     match compare() {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(99),

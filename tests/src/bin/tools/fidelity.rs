@@ -8,10 +8,10 @@ use wavetank_tests::{
     real_serf::compare,
 };
 
-fn main() {
+pub fn main() {
     let mut replicate_count = 200;
     let mut only: Option<String> = None;
-    let mut args = std::env::args().skip(1);
+    let mut args = crate::args();
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next()) {
             ("--replicates", Some(n)) => {
@@ -19,7 +19,7 @@ fn main() {
             }
             ("--only", Some(name)) => only = Some(name),
             _ => {
-                eprintln!("usage: fidelity [--replicates N] [--only SUBSTRING]");
+                eprintln!("usage: tools fidelity [--replicates N] [--only SUBSTRING]");
                 std::process::exit(2);
             }
         }

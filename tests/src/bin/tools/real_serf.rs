@@ -11,7 +11,7 @@ use wavetank_tests::{
 /// Time limit for this process. If it hangs, the guard stops the agents 10 seconds later.
 const LIMIT: Duration = Duration::from_secs(285);
 
-const USAGE: &str = "usage: real_serf [--runs N] [--record FILE] [--measured FILE]
+const USAGE: &str = "usage: tools real-serf [--runs N] [--record FILE] [--measured FILE]
 
   --runs N         number of simulated runs (default: 400)
   --record FILE    write the measurements as JSON
@@ -25,7 +25,7 @@ struct Options {
 
 fn options() -> Option<Options> {
     let mut options = Options { runs: 400, record: None, measured: None };
-    let mut args = std::env::args().skip(1);
+    let mut args = crate::args();
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next()) {
             ("--runs", Some(n)) => options.runs = n.parse().ok().filter(|n| *n > 1)?,
@@ -37,7 +37,7 @@ fn options() -> Option<Options> {
     Some(options)
 }
 
-fn main() -> ExitCode {
+pub fn main() -> ExitCode {
     let Some(options) = options() else {
         eprintln!("{USAGE}");
         return ExitCode::from(2);

@@ -67,6 +67,7 @@ impl Local {
         let Self(config, member, address) = self;
         LocalNode {
             config,
+            serf: config.serf.as_ref(),
             member: *member,
             address: *address,
             compress: config.enable_compression,

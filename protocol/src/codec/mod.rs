@@ -20,10 +20,11 @@ use rand_chacha::{
 };
 
 use crate::{
-    Config,
     belief::{AddressId, Attributes, AttributesId, Interner, MemberId},
+    config::Config,
     intern::LiveIds,
     serf::{
+        Config as SerfConfig,
         lamport::LTime,
         payloads::Answer,
         tags::{META_MAX_SIZE, ROLE_ONLY_PROTOCOL},
@@ -77,8 +78,10 @@ pub trait Directory {
 /// The node on whose behalf the codec encodes or decodes.
 #[derive(Clone, Copy, Debug)]
 pub struct LocalNode<'a> {
-    /// The node's settings.
+    /// The node's memberlist settings.
     pub config: &'a Config,
+    /// The node's Serf settings, if it runs Serf.
+    pub serf: Option<&'a SerfConfig>,
     /// The node's name.
     pub member: MemberId,
     /// The node's address.
@@ -190,7 +193,7 @@ impl Codec {
         local: LocalNode<'_>,
         meta: Vec<u8>,
     ) -> AttributesId {
-        let versions = versions(local.config, local.config.protocol_version);
+        let versions = versions(local, local.config.protocol_version);
         let announcement = Announcement { meta, versions, is_mapped: false };
         self.intern_announcement(interner, (local.member, local.address), announcement)
     }
@@ -233,11 +236,11 @@ impl Codec {
     fn decode_user(
         &mut self,
         directory: &mut dyn Directory,
-        config: &Config,
+        local: LocalNode<'_>,
         bytes: &[u8],
     ) -> Option<u32> {
-        if config.serf.is_some() {
-            self.decode_serf(directory, config, bytes)
+        if local.serf.is_some() {
+            self.decode_serf(directory, local.config, bytes)
         } else {
             (!self.ignores_user_messages)
                 .then(|| self.intern_message(directory.tables().interner, bytes))
@@ -293,7 +296,7 @@ impl Codec {
     fn encode_alive(
         &mut self,
         directory: &mut dyn Directory,
-        config: &Config,
+        local: LocalNode<'_>,
         (member, id): (MemberId, AttributesId),
     ) -> Option<(Bytes<'static>, u16, Bytes<'_>, Bytes<'_>)> {
         let attributes = directory.tables().interner.attributes(id);
@@ -301,7 +304,7 @@ impl Codec {
         let Announcement { meta, versions, is_mapped } = self
             .announcements
             .entry((member, id))
-            .or_insert_with(|| simulated_announcement(&directory.tables(), config, attributes));
+            .or_insert_with(|| simulated_announcement(&directory.tables(), local, attributes));
         let ip = match address.ip() {
             IpAddr::V4(ip) if *is_mapped => ip.to_ipv6_mapped().into(),
             ip => ip,
@@ -342,16 +345,20 @@ impl Codec {
 }
 
 /// Returns the versions that a node announces (`memberlist.go: setAlive`, `serf/serf.go: Create`).
-fn versions(config: &Config, protocol: u8) -> Vec<u8> {
-    let delegate = config.serf.map_or([0; 3], |serf| [2, 5, serf.serf_protocol_version]);
+fn versions(local: LocalNode<'_>, protocol: u8) -> Vec<u8> {
+    let delegate = local.serf.map_or([0; 3], |serf| [2, 5, serf.serf_protocol_version]);
     [[1, 5, protocol], delegate].concat()
 }
 
 /// Makes up the bytes for attributes that the simulator tracks only by ID. Different IDs get
 /// different bytes.
-fn simulated_announcement(tables: &Tables<'_>, config: &Config, of: Attributes) -> Announcement {
+fn simulated_announcement(
+    tables: &Tables<'_>,
+    local: LocalNode<'_>,
+    of: Attributes,
+) -> Announcement {
     let payloads = &tables.serf.payloads;
-    let meta = match config.serf {
+    let meta = match local.serf {
         Some(serf) if serf.serf_protocol_version == ROLE_ONLY_PROTOCOL => {
             payloads.tags(of.meta).first().map_or(Vec::new(), |(_, role)| role.clone().into())
         }
@@ -365,7 +372,7 @@ fn simulated_announcement(tables: &Tables<'_>, config: &Config, of: Attributes) 
         }
     };
     let is_mapped = tables.interner.address_bytes() == 16;
-    Announcement { meta, versions: versions(config, of.protocol), is_mapped }
+    Announcement { meta, versions: versions(local, of.protocol), is_mapped }
 }
 
 /// Returns a name as text, or `None` if it is empty, too long or not UTF-8.

@@ -94,7 +94,7 @@ impl Codec {
                 return Some(Message::alive(directory.tables().interner.intern_belief(belief)));
             }
             wire::Message::User(bytes) => {
-                return self.decode_user(directory, local.config, bytes).map(Message::user);
+                return self.decode_user(directory, local, bytes).map(Message::user);
             }
             wire::Message::Suspect(claim) => (claim, Status::Suspect),
             wire::Message::Dead(claim) => (claim, Status::Dead),
@@ -159,7 +159,7 @@ impl Codec {
         let node = encode_member(directory, member);
         if kind == MessageType::Alive {
             let (address, port, meta, versions) =
-                self.encode_alive(directory, local.config, (member, attributes))?;
+                self.encode_alive(directory, local, (member, attributes))?;
             wire::Alive { incarnation, node, address, port, meta, versions }.encode(&mut out);
         } else {
             let from = encode_member(directory, message.from());
@@ -217,7 +217,7 @@ fn decode_probe(
             reply_to: reply_to(directory, &ping.source_address, ping.source_port)?,
         },
         wire::Message::Ack(ack) => {
-            let bytes = ack.payload.as_deref().filter(|_| local.config.serf.is_some());
+            let bytes = ack.payload.as_deref().filter(|_| local.serf.is_some());
             let payload = bytes.and_then(|bytes| {
                 let serf::wire::Coordinate { vec, error, adjustment, height } =
                     serf::wire::Coordinate::decode(bytes).ok()?;

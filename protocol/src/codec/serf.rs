@@ -7,8 +7,8 @@ use super::{
     encode_member,
 };
 use crate::{
-    Config,
     belief::{Attributes, Interner, MemberId},
+    config::Config,
     order::MemberOrder,
     serf::{
         self, LocalState, Status,
@@ -300,7 +300,7 @@ impl Codec {
                 let vote = known.and_then(|KnownMember { member, attributes }| {
                     let name = encode_member(directory, member);
                     let (address, port, ..) =
-                        self.encode_alive(directory, config, (member, attributes))?;
+                        self.encode_alive(directory, local, (member, attributes))?;
                     let status = Status::Alive as i64;
                     Some(wire::Member { name, address, port, status, ..wire::Member::default() })
                 });

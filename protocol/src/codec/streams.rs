@@ -91,7 +91,7 @@ impl Codec {
                 return Ok(self.decode_state(directory, local, state));
             }
             stream::StreamMessage::User(bytes) => {
-                let message_id = self.decode_user(directory, local.config, &bytes);
+                let message_id = self.decode_user(directory, local, &bytes);
                 (message_id.map(|message_id| StreamMessage::User { message_id }), None)
             }
             stream::StreamMessage::Plain(wire::Message::Ping(ping)) => {
@@ -128,7 +128,7 @@ impl Codec {
             }
         }
         let members = directory.tables().lists.import(table, MemberOrder::listed(order));
-        let (id, user_state) = if local.config.serf.is_some() {
+        let (id, user_state) = if local.serf.is_some() {
             (super::serf::decode_state(directory, &state.user_state).unwrap_or(0), Vec::new())
         } else {
             (0, state.user_state.into_owned())
@@ -181,14 +181,14 @@ impl Codec {
                     let Belief { status, incarnation, attributes, .. } =
                         directory.tables().interner.belief(id);
                     let name = encode_member(directory, member);
-                    let alive = self.encode_alive(directory, local.config, (member, attributes));
+                    let alive = self.encode_alive(directory, local, (member, attributes));
                     let Some((address, port, meta, versions)) = alive else { continue };
                     let state = status as i64;
                     PushNodeState { name, address, port, meta, incarnation, state, versions }
                         .encode(compat, &mut records);
                     nodes += 1;
                 }
-                let serf = local.config.serf.as_ref().filter(|_| id > 0);
+                let serf = local.serf.filter(|_| id > 0);
                 let serf =
                     serf.map(|serf| super::serf::encode_state(&directory.tables(), serf, id));
                 let user_state = serf.as_deref().unwrap_or(user_state);

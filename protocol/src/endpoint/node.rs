@@ -13,9 +13,9 @@ use super::{
     store::{Effect, Effects, Store},
 };
 use crate::{
-    Config, Encryption, Label,
     belief::{AddressId, AttributesId, MemberId},
     codec::{self, Codec, Directory as _, LocalNode, MAX_KEYS, MAX_NAME_BYTES},
+    config::{Config, Encryption, Label},
     intern::LiveIds,
     message::Packet,
     rng::RngKeys,
@@ -69,6 +69,7 @@ pub(super) struct Endpoint<L: Layer> {
     pub layer: L,
     /// The settings, with compression turned off so that the state machine does not estimate it.
     pub config: Config,
+    pub serf: Option<serf::Config>,
     pub store: Store,
     pub codec: Codec,
     pub connections: Connections,
@@ -89,6 +90,7 @@ macro_rules! local_node {
     ($endpoint:expr) => {
         crate::codec::LocalNode {
             config: &$endpoint.config,
+            serf: $endpoint.serf.as_ref(),
             member: $endpoint.me.0,
             address: $endpoint.me.1,
             compress: $endpoint.compress,
@@ -106,7 +108,7 @@ impl<L: Layer> Endpoint<L> {
         meta: Vec<u8>,
         now: Instant,
     ) -> Result<(Self, Identity), Error> {
-        let Options { name, address, config, label, keys, max_members, seed, .. } = options;
+        let Options { name, address, mut config, label, keys, max_members, seed, .. } = options;
         let is_reachable = !address.ip().is_unspecified() && address.port() > 0;
         for (is_valid, reason) in [
             ((1..=MAX_NAME_BYTES).contains(&name.len()), "the name must have 1 to 512 bytes"),
@@ -118,14 +120,12 @@ impl<L: Layer> Endpoint<L> {
         }
         Error::check_len(meta.len(), META_MAX_SIZE)?;
         let compress = config.enable_compression;
-        let mut config = Config { memberlist: config, serf, app: None }.with(|config| {
-            config.enable_compression = false;
-            config.label = Label { id: 0, len: label.len() as u8 };
-            config.encryption = None;
-            config.quirks.queue_id_reset = false;
-            config.quirks.prune_freeze = false;
-            config.quirks.dead_config = false;
-        });
+        config.enable_compression = false;
+        config.label = Label { id: 0, len: label.len() as u8 };
+        config.encryption = None;
+        config.quirks.queue_id_reset = false;
+        config.quirks.prune_freeze = false;
+        config.quirks.dead_config = false;
         let mut codec = Codec::new(Vec::new(), vec![label]);
         codec.max_members = max_members;
         install_keys(&mut codec, &mut config, &keys)?;
@@ -134,12 +134,13 @@ impl<L: Layer> Endpoint<L> {
         let member =
             store.member(&name).ok_or(Error::Invalid("`max_members` must be at least 1"))?;
         let address = store.intern_address(address);
-        let local = LocalNode { config: &config, member, address, compress };
+        let local = LocalNode { config: &config, serf: serf.as_ref(), member, address, compress };
         let attributes = codec.own_attributes(&mut store.world.interner, local, meta);
         let endpoint = Self {
             node: Node::default(),
             layer,
             config,
+            serf,
             store,
             codec,
             connections: Connections::default(),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use wavetank_protocol::{
-    Compat, Config, Quirks, Time,
+    Compat, Quirks, Time,
     belief::{AddressId, MemberId},
     message::Message,
     queue::Notify,
@@ -22,7 +22,7 @@ use wavetank_protocol::{
     time::{MILLISECOND, SECOND},
 };
 
-use crate::pool::{Pool, TestNode};
+use crate::pool::{Config, Pool, TestNode};
 
 /// Number of members: two running nodes, two other known members, and unknown members.
 const NAMES: u32 = 7;
@@ -176,7 +176,7 @@ fn config() -> impl Strategy<Value = Config> {
         Config::lan().with(|c| {
             c.compat = if head { Compat::Head } else { Compat::V0_2 };
             c.quirks = Quirks { queue_id_reset: id_reset, prune_freeze: freeze, ..Quirks::HEAD };
-            c.serf = Some(serf);
+            c.serf = serf;
         })
     })
 }
@@ -407,12 +407,7 @@ impl History {
         {
             return Err("an alive node sees itself as leaving or left".to_owned());
         }
-        one.serf.audit(
-            &self.config.serf.expect("Serf is enabled"),
-            &self.pool.world,
-            &records,
-            Time(self.pool.now),
-        )?;
+        one.serf.audit(&self.config.serf, &self.pool.world, &records, Time(self.pool.now))?;
         let TestNode { node, table, .. } =
             self.pool.agents.get_mut(&m).expect("the node is running");
         let view = table.view(&mut self.pool.push_pull_states);
@@ -482,8 +477,7 @@ proptest! {
         received_by_0 in prop::collection::vec(message_without_conflict(), 0..30),
         fresh in any::<bool>(),
     ) {
-        let serf = Some(serf::Config::library());
-        let config = Config::lan().with(|c| { c.serf = serf; c.probe_interval = 0; c.push_pull_interval = 0; });
+        let config = Config::lan().with(|c| { c.probe_interval = 0; c.push_pull_interval = 0; });
         let mut history = History::new(config, fresh);
         for (m, received) in [(0, received_by_0), (1, received_by_1)] {
             for incoming in received {
@@ -509,8 +503,7 @@ proptest! {
         received_by_1 in prop::collection::vec(message_without_conflict(), 0..30),
         received_by_0 in prop::collection::vec(message_without_conflict(), 0..30),
     ) {
-        let serf = Some(serf::Config::library());
-        let config = Config::lan().with(|c| { c.serf = serf; c.probe_interval = 0; c.push_pull_interval = 0; });
+        let config = Config::lan().with(|c| { c.probe_interval = 0; c.push_pull_interval = 0; });
         let mut history = History::new(config, false);
         for (m, received) in [(0, received_by_0), (1, received_by_1)] {
             for incoming in received {

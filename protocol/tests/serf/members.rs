@@ -6,7 +6,7 @@ use wavetank_protocol::{
     formulas,
     message::Message,
     serf::{
-        self, Event, SavedSnapshot, Status,
+        Event, SavedSnapshot, Status,
         event::{MemberEvent, QueueName},
         payloads::SerfMessage,
         snapshot::SnapshotFile,
@@ -328,12 +328,10 @@ fn surprise_29_serf_timers_have_no_jitter() {
 #[test]
 fn only_the_latest_version_continues_a_leave_after_a_timeout() {
     for (compat, goes_on) in [(Compat::Head, true), (Compat::V0_2, false)] {
-        let serf = Some(serf::Config::library());
         // Disable gossip so that nothing is ever sent.
         let config = quiet().with(|c| {
             c.gossip_interval = 0;
             c.compat = compat;
-            c.serf = serf;
         });
         let mut pool = Pool::converged(&config, 1, 3, 0);
         pool.call(0, |agent| agent.leave(0));

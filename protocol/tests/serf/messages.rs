@@ -1,7 +1,7 @@
 //! Tests surprising behaviors of events, queries, queues and coordinates.
 
 use wavetank_protocol::{
-    Compat, Config, Nanos, Quirks, Time,
+    Compat, Nanos, Quirks, Time,
     belief::{AddressId, MemberId},
     config::Encryption,
     message::Message,
@@ -17,7 +17,7 @@ use wavetank_protocol::{
     time::{MILLISECOND, SECOND},
 };
 
-use crate::pool::{Pool, Sent, known, quiet, quiet_with};
+use crate::pool::{Config, Pool, Sent, known, quiet, quiet_with};
 
 /// Returns the Lamport time of each accepted user event, and how it arrived.
 fn heard(events: &[Event]) -> Vec<(u64, Via)> {
@@ -33,7 +33,7 @@ fn heard(events: &[Event]) -> Vec<(u64, Via)> {
 #[test]
 fn surprise_06_push_pull_events_are_not_ordered_broadcast_or_coalesced() {
     // Serf's own agent coalesces events.
-    let config = quiet().with(|c| c.serf = Some(serf::Config::agent()));
+    let config = quiet().with(|c| c.serf = serf::Config::agent());
     let mut pool = Pool::converged(&config, 2, 2, 0);
     let body = pool.body("deploy");
     for ltime in [500, 511, 512, 600] {
@@ -119,9 +119,7 @@ fn surprise_11_a_query_always_runs_until_its_timeout() {
     ] {
         let profiles = [(Config::lan(), lan), (Config::wan(), wan), (Config::local(), local)];
         for (profile, time) in profiles {
-            let serf = Some(serf::Config::library());
             let config = profile.with(|c| {
-                c.serf = serf;
                 c.push_pull_interval = 0;
                 c.probe_interval = 0;
             });
@@ -249,9 +247,7 @@ fn surprise_13_a_leave_waits_behind_the_queue() {
 /// Starts a leave at time 0. Returns when the call returned and whether the leave had completed.
 /// The caller gives up after `caller_timeout`, or never if it is 0.
 fn leave(profile: &Config, members: u32, caller_timeout: Nanos) -> (Nanos, bool) {
-    let serf = Some(serf::Config::library());
     let config = profile.clone().with(|c| {
-        c.serf = serf;
         c.push_pull_interval = 0;
         c.probe_interval = 0;
     });
@@ -388,9 +384,7 @@ fn surprise_21_the_local_profile_sends_twice() {
     for (profile, members, copies) in
         [(Config::local(), 9, 2), (Config::local(), 10, 4), (Config::lan(), 9, 4)]
     {
-        let serf = Some(serf::Config::library());
         let config = profile.with(|c| {
-            c.serf = serf;
             c.push_pull_interval = 0;
             c.probe_interval = 0;
         });
@@ -467,7 +461,7 @@ fn surprise_25_slow_handlers_lose_events_or_block() {
 #[test]
 fn members_that_join_together_are_one_event_for_the_handlers() {
     let serf = serf::Config { handler_time: SECOND, ..serf::Config::agent() };
-    let config = quiet().with(|c| c.serf = Some(serf));
+    let config = quiet().with(|c| c.serf = serf);
     let mut pool = Pool::converged(&config, 1, 2, 3);
     for m in 2..5 {
         pool.report_alive(0, m, 1);

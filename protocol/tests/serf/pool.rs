@@ -1,11 +1,15 @@
 //! A group of Serf nodes without a network. Sent messages are held until a test delivers or drops
 //! them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    ops::{Deref, DerefMut},
+};
 
 use wavetank_protocol::{
-    Config, Nanos, Time,
+    Nanos, Time,
     belief::{AddressId, Attributes, AttributesId, Belief, Interner, MemberId, Status},
+    config,
     message::{AckPayload, Envelope, Message, Packet, Primary, Purpose},
     order::MemberOrder,
     rng::RngKeys,
@@ -113,25 +117,57 @@ pub struct Pool {
     dialled: BTreeMap<(u32, u32), u32>,
 }
 
-fn serf_of(config: &Config) -> serf::Config {
-    config.serf.expect("Serf is enabled")
+/// A node's settings. Dereferences to the memberlist settings.
+#[derive(Clone, Debug)]
+pub struct Config {
+    memberlist: config::Config,
+    pub serf: serf::Config,
+}
+
+impl Config {
+    pub fn lan() -> Self {
+        Self { memberlist: config::Config::lan(), serf: serf::Config::library() }
+    }
+
+    pub fn wan() -> Self {
+        Self { memberlist: config::Config::wan(), ..Self::lan() }
+    }
+
+    pub fn local() -> Self {
+        Self { memberlist: config::Config::local(), ..Self::lan() }
+    }
+
+    pub fn with(mut self, change: impl FnOnce(&mut Self)) -> Self {
+        change(&mut self);
+        self
+    }
+}
+
+impl Deref for Config {
+    type Target = config::Config;
+
+    fn deref(&self) -> &config::Config {
+        &self.memberlist
+    }
+}
+
+impl DerefMut for Config {
+    fn deref_mut(&mut self) -> &mut config::Config {
+        &mut self.memberlist
+    }
 }
 
 /// Returns settings with probes, push/pull sync and coalescing disabled.
 pub fn quiet() -> Config {
-    let serf = Some(serf::Config::library());
     Config::lan().with(|c| {
         c.probe_interval = 0;
         c.push_pull_interval = 0;
-        c.serf = serf;
     })
 }
 
 /// Like `quiet`, but with changed Serf settings.
 pub fn quiet_with(change: impl FnOnce(&mut serf::Config)) -> Config {
-    let mut serf = serf::Config::library();
-    change(&mut serf);
-    quiet().with(|c| c.serf = Some(serf))
+    quiet().with(|c| change(&mut c.serf))
 }
 
 /// Returns members with their addresses, as listed in a snapshot.
@@ -184,7 +220,7 @@ impl Pool {
         for m in 0..running {
             let tables = [beliefs.clone(), record_ids.clone()].map(PlainTable::of);
             pool.add(m, config, tables, |env, identity| {
-                Serf::converged(env, &serf_of(config), identity, start, &summary, ticker_age)
+                Serf::converged(env, &config.serf, identity, start, &summary, ticker_age)
             });
         }
         pool
@@ -195,7 +231,7 @@ impl Pool {
         self.add(m, config, Default::default(), |env, identity| {
             Serf::create(
                 env,
-                &serf_of(config),
+                &config.serf,
                 identity,
                 ProcessStart { incarnation: 1, ticker_age: 0 },
                 start,
@@ -269,7 +305,7 @@ impl Pool {
         let mut view = table.view(&mut self.push_pull_states);
         let env =
             Env { now: Time(now), config, world: &mut self.world, view: &mut view, out: &mut *out };
-        let result = act(&mut Agent { swim: node, serf, config: &serf_of(config), env });
+        let result = act(&mut Agent { swim: node, serf, config: &config.serf, env });
         (self.coordinates, self.member_tables) = (out.coordinates.take(), out.member_tables.take());
         result
     }

@@ -149,7 +149,7 @@ fn resizing_a_buffer_keeps_recent_entries() {
         receive(&mut pool);
         let new = quiet_with(|serf| (serf.event_buffer, serf.query_buffer) = (size, size));
         pool.agents.get_mut(&0).expect("the node is running").config = new;
-        pool.call(0, |agent| agent.reconfigured(&old, old.serf.as_ref()));
+        pool.call(0, |agent| agent.reconfigured(&old, Some(&old.serf)));
         pool.take_events(0);
         receive(&mut pool);
         let heard = |e: &Event| matches!(e, Event::User { .. } | Event::Query { .. });

@@ -8,8 +8,13 @@ use std::{
 };
 
 /// Source directories that determine the result of a run.
-const SOURCES: [&str; 4] =
-    ["../protocol/src", "../sim-core/src", "../scenarios/src", "../reports/src/report"];
+const SOURCES: [&str; 5] = [
+    "../protocol/src",
+    "../applications/src",
+    "../sim-core/src",
+    "../scenarios/src",
+    "../reports/src/report",
+];
 
 fn main() {
     let mut files = Vec::new();

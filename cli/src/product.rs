@@ -8,8 +8,8 @@ use std::{
 use clap::builder::TypedValueParser;
 use wavetank::{
     Scenario,
+    applications::Config,
     config_files::{File, Imported, NoteKind, Origin, Pool, Product, guess, import},
-    protocol::Config,
     scenarios::{
         Layer,
         files::{MAX_FILE_BYTES, read_text, read_text_from},

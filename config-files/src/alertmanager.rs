@@ -9,7 +9,8 @@ use std::{
     net::SocketAddr,
 };
 
-use wavetank_protocol::{Config, time::MINUTE};
+use wavetank_applications::Config;
+use wavetank_protocol::time::MINUTE;
 use wavetank_scenarios::{ConfigKey, ConfigValue, Problems};
 
 use crate::{

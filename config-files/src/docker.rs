@@ -4,7 +4,7 @@
 //! Docker hardcodes everything else to memberlist's LAN profile with encryption. The settings do
 //! not cover networkdb's own layer above memberlist.
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_scenarios::{ConfigValue, Problems};
 
 use crate::{

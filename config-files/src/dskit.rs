@@ -16,7 +16,8 @@ use std::{
     sync::LazyLock,
 };
 
-use wavetank_protocol::{Config, formulas::suspicion_limits};
+use wavetank_applications::Config;
+use wavetank_protocol::formulas::suspicion_limits;
 use wavetank_scenarios::{ConfigValue, Problems};
 
 use crate::{

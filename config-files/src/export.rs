@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_scenarios::{CONFIG_KEYS, CheckedScenario, ConfigValue};
 
 use crate::{Inexpressible, Remarks};

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{Config, Encryption, Label, serf};
+use wavetank_applications::Config;
+use wavetank_protocol::{Encryption, Label, serf};
 use wavetank_scenarios::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer, Problems, presets};
 
 use crate::{

@@ -40,7 +40,7 @@ mod variables;
 mod writers;
 mod yaml;
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_scenarios::{Problems, presets};
 
 pub use export::{ExportOptions, Form, OnInexpressible};

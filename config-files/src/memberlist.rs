@@ -6,7 +6,8 @@
 
 use std::sync::LazyLock;
 
-use wavetank_protocol::{Config, serf};
+use wavetank_applications::Config;
+use wavetank_protocol::serf;
 use wavetank_scenarios::{
     CONFIG_KEYS, ConfigKey, ConfigValue, Layer, Problems, parse_duration, write_duration,
 };

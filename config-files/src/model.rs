@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_scenarios::Problem;
 
 use crate::{

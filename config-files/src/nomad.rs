@@ -1,7 +1,7 @@
 //! Nomad server import and export: HCL or JSON. Nomad's only gossip settings are encryption and
 //! `rejoin_after_leave`.
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_scenarios::Problems;
 
 use crate::{

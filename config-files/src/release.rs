@@ -1,6 +1,6 @@
 //! Finds a product's release in image tags and version fields.
 
-use wavetank_protocol::app::Kind;
+use wavetank_applications::app::Kind;
 use wavetank_scenarios::Release;
 
 use crate::{

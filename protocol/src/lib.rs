@@ -25,18 +25,13 @@ pub mod formulas;
 pub mod time;
 pub mod wire;
 
-mod node_config;
 mod table;
 
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod app;
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
 pub mod belief;
 #[cfg(feature = "endpoint")]
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
 pub mod codec;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod consul;
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
 pub mod intern;
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
@@ -46,11 +41,7 @@ pub mod order;
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
 pub mod prefetch;
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod program;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
 pub mod queue;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod raft;
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
 pub mod rng;
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
@@ -72,6 +63,5 @@ pub use endpoint::{Memberlist, Serf};
 #[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
 pub use {
     config::{Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks},
-    node_config::NodeConfig as Config,
     time::{NEVER, Nanos, Time},
 };

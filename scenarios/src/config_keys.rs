@@ -1,11 +1,12 @@
 //! The table of scalar node settings.
 //!
 //! Scenario loading, the JSON Schema, the reference tables and product config import and export all
-//! use this table. To add a setting, add a line here and use the field in the protocol crate.
+//! use this table. To add a setting, add a line here and use the field in its state machine.
 
 use std::fmt;
 
-use wavetank_protocol::{Config, Nanos, app, serf};
+use wavetank_applications::{Config, app};
+use wavetank_protocol::{Nanos, serf};
 
 use crate::{keys::ValueType, parse_duration, write_duration};
 

@@ -1,9 +1,7 @@
 //! Generated scenarios for commands that are run without a scenario file.
 
-use wavetank_protocol::{
-    Config,
-    formulas::{push_pull_scale, suspicion_limits},
-};
+use wavetank_applications::Config;
+use wavetank_protocol::formulas::{push_pull_scale, suspicion_limits};
 
 use crate::presets;
 

@@ -3,8 +3,9 @@
 //! A preset combines a memberlist profile, the product's changes to it, and the layer that the
 //! product runs on top: Serf, Alertmanager, dskit's ring or Docker's NetworkDB.
 
+use wavetank_applications::{Config, app};
 use wavetank_protocol::{
-    Config, Encryption, Nanos, app,
+    Encryption, Nanos,
     belief::PORT,
     config as memberlist, serf,
     time::{HOUR, MILLISECOND, SECOND},

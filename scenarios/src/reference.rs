@@ -3,7 +3,8 @@
 
 use std::fmt::Write;
 
-use wavetank_protocol::{Config, serf};
+use wavetank_applications::Config;
+use wavetank_protocol::serf;
 
 use crate::{
     config_keys::{CONFIG_KEYS, Layer},

@@ -1,6 +1,7 @@
 //! Product releases, which select the behavior that changed from one release to another.
 
-use wavetank_protocol::{Compat, Config, app::Kind};
+use wavetank_applications::{Config, app::Kind};
+use wavetank_protocol::Compat;
 
 use crate::read::{Scalar, Value};
 

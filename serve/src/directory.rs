@@ -7,8 +7,8 @@ use std::{
     rc::Rc,
 };
 
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config,
     belief::{AddressId, MemberId},
     codec::{Announcement, Directory, LocalNode},
     tables::Tables,

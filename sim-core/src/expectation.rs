@@ -6,8 +6,9 @@
 
 use std::ops::AddAssign;
 
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config, Nanos,
+    Nanos,
     formulas::{push_pull_scale, retransmit_limit, suspicion_limits},
     time::MINUTE,
 };

@@ -1,4 +1,4 @@
-//! Runs [programs](wavetank_protocol::program): their timers, disks and calls to each other.
+//! Runs [programs](wavetank_applications::program): their timers, disks and calls to each other.
 //!
 //! A call is a request and a response on a TCP connection that is assumed to be open. A partition or
 //! a silent host delays it, because TCP retransmits until the caller's time limit. A host without a
@@ -10,10 +10,12 @@ use std::{
 };
 
 use rustc_hash::FxHashMap;
+use wavetank_applications::program::{
+    CallError, CallId, Command, Context, Handler, Input, Member, Program,
+};
 use wavetank_protocol::{
     NEVER, Nanos, Time,
     belief::AddressId,
-    program::{CallError, CallId, Command, Context, Handler, Input, Member, Program},
     rng::{CounterRng, Rng, RngKeys},
     time::MILLISECOND,
 };

@@ -5,8 +5,9 @@
 
 use std::{cell::RefCell, fmt, rc::Rc};
 
+use wavetank_applications::{Config, app};
 use wavetank_protocol::{
-    Config, Nanos, Time, app,
+    Nanos, Time,
     belief::{AddressId, AttributesId, Interner, MemberId},
     config::RejectReason,
     message::Packet,

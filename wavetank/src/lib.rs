@@ -51,9 +51,10 @@
 //! | Observe, trace or replay a run | [`Scenario::watch`], [`trace::run`], [`Scenario::replay`] |
 //! | Test properties under random faults | `strategies`, `fuzz` (require the `proptest` feature) |
 //!
-//! The lower-level crates are re-exported as [`protocol`] (state machines and formulas),
-//! [`sim_core`] (simulation kernel and network model), [`scenarios`] (file format), [`config_files`]
-//! (configuration import and export) and [`reports`] (statistics and rendering).
+//! The lower-level crates are re-exported as [`protocol`] (memberlist and Serf), [`applications`]
+//! (Consul and other applications), [`sim_core`] (simulation kernel and network model),
+//! [`scenarios`] (file format), [`config_files`] (configuration import and export) and [`reports`]
+//! (statistics and rendering).
 
 pub mod compare;
 pub mod explain;
@@ -73,6 +74,7 @@ pub mod study;
 pub mod trace;
 pub mod tune;
 
+pub use wavetank_applications as applications;
 pub use wavetank_config_files as config_files;
 pub use wavetank_protocol as protocol;
 pub use wavetank_reports as reports;

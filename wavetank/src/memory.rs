@@ -8,12 +8,11 @@ mod in_flight;
 mod run_time;
 mod unmodeled;
 
-use wavetank_protocol::{
-    Config, Nanos,
+use wavetank_applications::{
+    Config,
     app::{self, Kind},
-    formulas,
-    serf::coordinate,
 };
+use wavetank_protocol::{Nanos, formulas, serf::coordinate};
 use wavetank_sim_core::plan::{
     Action, AppAction, Candidates, Entry, NetworkChange, Pick, Plan, RepeatInterval, RepeatLimit,
     Selector, SerfAction, Start, When,

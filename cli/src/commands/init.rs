@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use wavetank::{
     Scenario,
-    protocol::{Config, formulas::suspicion_limits, time::SECOND},
+    applications::Config,
+    protocol::{formulas::suspicion_limits, time::SECOND},
     reports::answers::next_steps::quote,
     scenarios::presets,
 };

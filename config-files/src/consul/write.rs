@@ -1,6 +1,6 @@
 //! Exports settings as Consul HCL or JSON.
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_scenarios::ConfigValue;
 
 use super::{MIN_RECONNECT_TIMEOUT, SHORT_RECONNECT_WARNING, ZERO_IS_ABSENT, preset_names, table};

@@ -1,7 +1,8 @@
 //! Exports settings as Serf agent JSON. Only known keys are written, because the agent rejects any
 //! others.
 
-use wavetank_protocol::{Config, time::SECOND};
+use wavetank_applications::Config;
+use wavetank_protocol::time::SECOND;
 use wavetank_scenarios::{ConfigKey, ConfigValue};
 
 use super::{KEYS, PROFILES};

@@ -4,13 +4,11 @@ use crate::kit;
 
 use kit::{notes, problems, read, read_all, refusals, setting, without_key_and_label};
 use proptest::prelude::*;
+use wavetank_applications::Config;
 use wavetank_config_files::{
     ExportOptions, File, Form, Imported, NoteKind, Origin, Pool, Product, export, import,
 };
-use wavetank_protocol::{
-    Config,
-    time::{HOUR, MILLISECOND, SECOND},
-};
+use wavetank_protocol::time::{HOUR, MILLISECOND, SECOND};
 use wavetank_scenarios::presets;
 
 const CONSUL: Product = Product::Consul;

@@ -4,9 +4,10 @@ use crate::kit;
 
 use kit::{notes, problems, read, refusals, write};
 use proptest::prelude::*;
+use wavetank_applications::Config;
 use wavetank_config_files::{Form, NoteKind, Product};
 use wavetank_protocol::{
-    Config, serf,
+    serf,
     time::{HOUR, MILLISECOND, SECOND},
 };
 

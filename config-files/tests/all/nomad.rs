@@ -3,8 +3,8 @@
 use crate::kit;
 
 use kit::{notes, problems, read, refusals, setting, write};
+use wavetank_applications::Config;
 use wavetank_config_files::{Form, NoteKind, Origin, Product};
-use wavetank_protocol::Config;
 use wavetank_scenarios::presets;
 
 const NOMAD: Product = Product::Nomad;

@@ -3,8 +3,8 @@
 
 use crate::kit;
 
+use wavetank_applications::Config;
 use wavetank_config_files::{ExportOptions, Form, Pool, Product, Remarks, export};
-use wavetank_protocol::Config;
 
 /// Returns a product's default settings with one configurable setting changed.
 fn changed(product: Product) -> Config {

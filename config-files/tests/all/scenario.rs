@@ -3,8 +3,9 @@
 
 use crate::kit;
 
+use wavetank_applications::Config;
 use wavetank_config_files::{File, Imported, Pool, Product, import};
-use wavetank_protocol::{Config, ProbeScaling};
+use wavetank_protocol::ProbeScaling;
 use wavetank_scenarios::{ConfigKey, Overrides, Source, load};
 
 /// Applies changes to a scenario and returns the settings of its last group.

@@ -5,9 +5,9 @@ use crate::kit;
 
 use kit::{notes, problems, read, read_all, refusals, setting, write};
 use proptest::prelude::*;
+use wavetank_applications::Config;
 use wavetank_config_files::{ExportOptions, Form, NoteKind, Origin, Pool, Product, export};
 use wavetank_protocol::{
-    Config,
     serf::Config as Serf,
     time::{HOUR, SECOND},
 };

@@ -5,7 +5,6 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-mod app;
 mod common;
 mod delegate;
 mod histories;

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use wavetank_applications::consul::{Check, Definitions, Lock, Product, Service, ServiceId};
 use wavetank_protocol::{
     Nanos,
-    consul::{Check, Definitions, Lock, Product, Service, ServiceId},
     time::{HOUR, MILLISECOND, MINUTE, SECOND},
 };
 use wavetank_sim_core::plan::{Applications, Cluster, SlotSet};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_sim_core::{
     Slot,
     plan::{Cluster, Group, Selector, SlotSet, Start},

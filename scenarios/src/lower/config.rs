@@ -1,6 +1,7 @@
 //! Reads `config` maps: optional keys, named after [`Config`] fields, that override a base config.
 
-use wavetank_protocol::{Compat, Config, Encryption, Label, Lifeguard, ProbeScaling, Quirks};
+use wavetank_applications::Config;
+use wavetank_protocol::{Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks};
 
 use crate::{
     config_keys::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer},

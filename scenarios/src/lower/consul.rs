@@ -2,11 +2,8 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use wavetank_protocol::{
-    Nanos,
-    consul::{Config, Product, Version},
-    time::MILLISECOND,
-};
+use wavetank_applications::consul::{Config, Product, Version};
+use wavetank_protocol::{Nanos, time::MILLISECOND};
 use wavetank_sim_core::{
     Slot,
     plan::{Applications, Cluster, Servers, SlotSet},
@@ -182,7 +179,7 @@ fn datacenters(fields: &Fields<'_>, cluster: &Cluster, servers: &SlotSet) -> Vec
 }
 
 /// Returns the settings of the WAN pool, which shares the LAN pool's keys and memberlist release.
-fn wan_config(fields: &mut Fields<'_>, cluster: &Cluster) -> wavetank_protocol::Config {
+fn wan_config(fields: &mut Fields<'_>, cluster: &Cluster) -> wavetank_applications::Config {
     let mut wan = presets::get("consul-wan").expect("a built-in preset").config.clone();
     (wan.encryption, wan.compat) = (cluster.configs[0].encryption, cluster.configs[0].compat);
     let Some(patch) = fields.value("gossip_wan").map(|value| config::read(&value)) else {

@@ -18,7 +18,7 @@ pub(crate) mod verbs;
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{Config, app};
+use wavetank_applications::{Config, app};
 use wavetank_sim_core::plan::{Action, Entry, Plan};
 
 use crate::{

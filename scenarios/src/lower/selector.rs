@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_sim_core::{
     Slot,
     plan::{Candidates, Cluster, EntryIndex, Group, Pick, Role, Selector, SlotSet},

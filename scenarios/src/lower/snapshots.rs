@@ -1,7 +1,8 @@
 //! Checks that nodes restarted from a snapshot have snapshots enabled, either initially or by an
 //! earlier `set-config`.
 
-use wavetank_protocol::{Config, Nanos};
+use wavetank_applications::Config;
+use wavetank_protocol::Nanos;
 use wavetank_sim_core::plan::{Action, Candidates, Entry, SlotSet, When};
 
 use super::{selector::SelectorScope, timeline::verb_of, verbs::Deferred};

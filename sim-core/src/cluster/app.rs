@@ -2,14 +2,14 @@
 
 use std::{cmp::Reverse, ops::Range};
 
+use wavetank_applications::app::{
+    Entry,
+    alertmanager::{GroupSize, NOTIFICATIONS, SILENCES},
+    networkdb::Location,
+    ring::{self, InstanceState},
+};
 use wavetank_protocol::{
     Nanos, Time,
-    app::{
-        Entry,
-        alertmanager::{GroupSize, NOTIFICATIONS, SILENCES},
-        networkdb::Location,
-        ring::{self, InstanceState},
-    },
     belief::MemberId,
     rng::Rng,
     time::{MINUTE, next_tick},

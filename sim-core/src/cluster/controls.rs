@@ -1,6 +1,7 @@
 //! Timeline events that control the programs on some nodes, such as a failing service.
 
-use wavetank_protocol::{Time, consul::Control};
+use wavetank_applications::consul::Control;
+use wavetank_protocol::Time;
 
 use super::{Simulation, script::Task};
 use crate::{Slot, observe::Occurrence, plan::Action};

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use wavetank_applications::app::Kind;
 use wavetank_protocol::{
     Time,
-    app::Kind,
     belief::{AddressId, MemberId},
 };
 

@@ -1,7 +1,7 @@
 //! A run: the timeline, and the processes that it starts, stops and harms.
 //!
 //! A *process* runs on a slot. It has a member in the LAN [`Pool`], possibly another in the WAN
-//! pool, and possibly a [program](wavetank_protocol::program). They start, freeze and stop together.
+//! pool, and possibly a [program](wavetank_applications::program). They start, freeze and stop together.
 //! Each pool and the programs have their own event queue, and [`Simulation`] runs them in time
 //! order. A slot has the same number and address everywhere.
 
@@ -29,9 +29,8 @@ mod serf;
 
 use std::borrow::Cow;
 
-use wavetank_protocol::{
-    NEVER, Nanos, Time, program::PoolKind, serf::payloads::Tags, time::MILLISECOND,
-};
+use wavetank_applications::program::PoolKind;
+use wavetank_protocol::{NEVER, Nanos, Time, serf::payloads::Tags, time::MILLISECOND};
 
 use crate::{
     Slot,

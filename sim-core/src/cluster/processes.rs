@@ -1,8 +1,8 @@
 //! Starts, stops and harms a process: its members in all pools, and its program.
 
+use wavetank_applications::program::PoolKind;
 use wavetank_protocol::{
     Nanos, Time,
-    program::PoolKind,
     rng::{Rng, chacha},
     swim::ProcessStart,
 };

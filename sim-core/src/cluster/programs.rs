@@ -1,9 +1,9 @@
 //! Connects the programs of a run to its processes and pools.
 
+use wavetank_applications::program::{Command, Input, Member, PoolKind};
 use wavetank_protocol::{
     Time,
     belief::{AddressId, AttributesId, MemberId},
-    program::{Command, Input, Member, PoolKind},
     serf::{Status, event::MemberEvent, payloads::MessageBodyId},
 };
 

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use wavetank_applications::app::alertmanager::Receiver;
 use wavetank_protocol::{
     Nanos, Time,
-    app::alertmanager::Receiver,
     belief::{AddressId, MemberId},
     rng::{Rng, chacha},
     serf::payloads::MessageBodyId,
@@ -185,7 +185,7 @@ pub struct Script {
     /// Active faults in the notification receiver.
     pub(super) receivers: InForce<Receiver>,
     /// Each slot's latest broadcast of the kind that replaces earlier ones.
-    pub(super) last_states: FxHashMap<Slot, wavetank_protocol::app::Entry>,
+    pub(super) last_states: FxHashMap<Slot, wavetank_applications::app::Entry>,
     /// The key of the latest silence.
     pub(super) last_silence: Option<u32>,
     /// The firing alert groups by key, each with the time it was first sent to the Alertmanagers.

@@ -6,14 +6,17 @@ use std::{
     sync::Arc,
 };
 
-use wavetank_protocol::{
-    Config, Nanos, Time,
-    belief::MemberId,
+use wavetank_applications::{
+    Config,
     consul::{
         Agent, Application, Catalog, Command, Control, Definitions, Event, Health, Listing, LockId,
         ServiceId, ServiceState,
     },
     program::Input,
+};
+use wavetank_protocol::{
+    Nanos, Time,
+    belief::MemberId,
     time::{MILLISECOND, SECOND},
 };
 

@@ -3,13 +3,10 @@
 
 use std::collections::{BTreeMap, btree_map::Entry};
 
-use wavetank_protocol::{
-    NEVER, Nanos, Time,
-    belief::MemberId,
-    consul::{Effect, Error, Event, Listing, REAP_INTERVAL, ServiceId, ServiceState},
-    serf::Status,
-    time::SECOND,
+use wavetank_applications::consul::{
+    Effect, Error, Event, Listing, REAP_INTERVAL, ServiceId, ServiceState,
 };
+use wavetank_protocol::{NEVER, Nanos, Time, belief::MemberId, serf::Status, time::SECOND};
 
 use super::{
     DnsCounts, STAGES,

@@ -3,10 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank_protocol::{
-    Nanos, Time,
-    consul::{Effect, Event, Health, Lock, LockId, LockState, Session},
-};
+use wavetank_applications::consul::{Effect, Event, Health, Lock, LockId, LockState, Session};
+use wavetank_protocol::{Nanos, Time};
 
 use super::{
     LockCounts,

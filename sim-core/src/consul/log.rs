@@ -1,13 +1,11 @@
 //! Turns the agents' events into words for the digest, and into records for traces and logs. Log
 //! lines have the wording of the real agents.
 
-use wavetank_protocol::{
-    Time,
-    belief::Interner,
+use wavetank_applications::{
     consul::{Effect, Event, Health, LockState, Loss},
     raft::{self, Change, Role, ServerId},
-    serf::Status,
 };
+use wavetank_protocol::{Time, belief::Interner, serf::Status};
 
 use super::{
     Agents,

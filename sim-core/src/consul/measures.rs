@@ -3,12 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank_protocol::{
-    Nanos, Time,
-    belief::MemberId,
+use wavetank_applications::{
     consul::{Agent, Event, Product, WRITE_INTERVAL},
     raft::{self, Configuration, Raft, Role, Term},
 };
+use wavetank_protocol::{Nanos, Time, belief::MemberId};
 
 use super::{
     AgentCounts, Agents,
@@ -460,7 +459,7 @@ impl Measures for AgentMeasures {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_protocol::raft::{Data, Entry, Storage};
+    use wavetank_applications::raft::{Data, Entry, Storage};
 
     use super::*;
 

@@ -1,5 +1,5 @@
 //! Runs Consul and Nomad agents: their identities and data directories, and the conditions that the
-//! timeline can select and wait for. `protocol::consul` has the agents' behavior.
+//! timeline can select and wait for. `applications::consul` has the agents' behavior.
 //!
 //! Without services and locks, only the writers among the Consul clients run an agent, because the
 //! others would only gossip.
@@ -14,12 +14,14 @@ mod wan;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use wavetank_protocol::{
-    Time,
-    belief::{AddressId, MemberId},
+use wavetank_applications::{
     consul::{self, Agent, Catalog, Config, Control, Definitions, Event, Peer, Product, Start},
     program::{Input, PoolKind},
     raft::{self, Configuration, Raft, ServerId, Storage},
+};
+use wavetank_protocol::{
+    Time,
+    belief::{AddressId, MemberId},
     rng::{Rng, RngKeys},
     serf::{Status, payloads::Tags},
     time::SECOND,

@@ -27,8 +27,9 @@ pub(crate) mod spread;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config, Nanos, Time,
+    Nanos, Time,
     belief::{AttributesId, Belief, Interner, MemberId, Status},
     swim::Node,
 };

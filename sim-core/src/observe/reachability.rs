@@ -15,7 +15,8 @@ use std::{
 };
 
 use fixedbitset::FixedBitSet;
-use wavetank_protocol::{Config, Nanos, Time, app::Kind};
+use wavetank_applications::{Config, app::Kind};
+use wavetank_protocol::{Nanos, Time};
 
 use super::{ClusterRef, process_table::ProcessTable};
 use crate::{Slot, host::Host, plan::Plan};

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use wavetank_protocol::{Config, Nanos, consul};
+use wavetank_applications::{Config, consul};
+use wavetank_protocol::Nanos;
 
 use super::SlotSet;
 

@@ -9,7 +9,8 @@ mod timeline;
 
 use std::collections::BTreeSet;
 
-use wavetank_protocol::{Config, Nanos};
+use wavetank_applications::Config;
+use wavetank_protocol::Nanos;
 
 use crate::Slot;
 

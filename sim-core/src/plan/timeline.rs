@@ -1,6 +1,7 @@
 //! A plan's timeline: a list of events, each with an action, target nodes and a time.
 
-use wavetank_protocol::{Nanos, app::alertmanager::Receiver};
+use wavetank_applications::app::alertmanager::Receiver;
+use wavetank_protocol::Nanos;
 
 pub use wavetank_protocol::serf::payloads::Answer;
 

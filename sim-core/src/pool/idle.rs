@@ -14,8 +14,9 @@
 //! has their address ([`crate::views`]). Nodes never become idle when views are not shared or
 //! packets are being watched. The digest is the same either way.
 
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config, Time,
+    Time,
     belief::{AddressId, MemberId},
     message::{AckPayload, Message, MessageKind, Packet, Primary, Purpose},
     order::Permutation,

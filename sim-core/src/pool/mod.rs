@@ -42,8 +42,9 @@ mod streams;
 use std::{borrow::Cow, collections::VecDeque};
 
 use rustc_hash::FxHashMap;
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config, NEVER, Nanos, Time,
+    NEVER, Nanos, Time,
     belief::{AddressId, AttributesId, MemberId},
     message::{Envelope, Message},
     order::Permutation,

@@ -1,9 +1,9 @@
 //! Operations on a pool's processes: stop, join, leave, pause, slowdown and clock drift.
 
 use rustc_hash::FxHashMap;
+use wavetank_applications::{Config, app::quorum::Check};
 use wavetank_protocol::{
-    Config, NEVER, Nanos, Time,
-    app::quorum::Check,
+    NEVER, Nanos, Time,
     belief::{AddressId, Attributes, AttributesId, MemberId},
     rng::{CounterRng, Rng},
     serf::tags::ROLE_ONLY_PROTOCOL,

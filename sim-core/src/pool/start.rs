@@ -7,9 +7,9 @@ use std::{
 };
 
 use rustc_hash::FxHashMap;
+use wavetank_applications::{Config, app::Kind};
 use wavetank_protocol::{
-    Config, NEVER, Nanos, Time,
-    app::Kind,
+    NEVER, Nanos, Time,
     belief::{Attributes, AttributesId, Belief, Interner, MemberId, Status},
     order::Permutation,
     prefetch::advise_huge_pages,
@@ -121,7 +121,7 @@ pub fn empty_pool<'p>(
         digest: Digest::default(),
         hosts,
         host_faults: (0..slots).map(|_| None).collect(),
-        wall_start: wavetank_protocol::app::ring::WALL_START,
+        wall_start: wavetank_applications::app::ring::WALL_START,
         addresses: Addresses::new(slots),
         zone_labels: label_numbers(&plan.cluster, "zone", 2),
         service_labels: label_numbers(&plan.cluster, "service", 1),

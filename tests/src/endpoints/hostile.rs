@@ -3,8 +3,9 @@
 
 use std::{borrow::Cow, net::SocketAddr, sync::LazyLock};
 
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config, Encryption,
+    Encryption,
     endpoint::Key,
     rng::{CounterRng, Rng as _, RngKeys},
     serf::wire as serf,

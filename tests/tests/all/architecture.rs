@@ -238,20 +238,11 @@ fn import_cycles_are_found_through_files_use_trees_and_re_exports() {
 }
 
 #[test]
-fn protocol_layers_do_not_import_higher_layers_or_the_simulator() {
+fn memberlist_does_not_import_serf() {
     let sources = sources();
     let imports = imports(&sources, "protocol/src/");
-    assert!(imports.iter().any(|&(_, from, to)| (from, to) == ("serf", "swim")));
-    // Only programs, whole nodes and their settings use the layers above memberlist.
-    let is_above = |module| matches!(module, "serf" | "app" | "node_config");
-    let may_use_all = |module| {
-        matches!(module, "node_config" | "program" | "consul" | "tables" | "codec" | "endpoint")
-    };
-    let upward = imports.iter().filter(|&&(_, from, to)| is_above(to) && !may_use_all(from));
-    assert_eq!(upward.collect::<Vec<_>>(), Vec::<&(&str, &str, &str)>::new());
-    for (path, source) in sources.iter().filter(|(path, _)| path.starts_with("protocol/src/")) {
-        assert!(!source.contains("wavetank_sim_core"), "{path}");
-    }
+    let users = imports.iter().filter(|import| import.2 == "serf").map(|import| import.1);
+    assert_eq!(users.collect::<BTreeSet<_>>(), ["codec", "endpoint", "tables"].into());
 }
 
 #[test]

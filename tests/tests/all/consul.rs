@@ -2,10 +2,8 @@
 //! Raft's safety properties. `docs/accuracy.md` describes the measurements.
 
 use rayon::prelude::*;
-use wavetank_protocol::{
-    raft::PlantedBug,
-    rng::{Rng, chacha},
-};
+use wavetank_applications::raft::PlantedBug;
+use wavetank_protocol::rng::{Rng, chacha};
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
 
 use crate::common::plan_of;

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use common::{plan, text};
 use proptest::prelude::*;
-use wavetank_protocol::{Config, Time, formulas, time::SECOND};
+use wavetank_applications::Config;
+use wavetank_protocol::{Time, formulas, time::SECOND};
 use wavetank_sim_core::{
     cluster::{ReferenceModes, Setup, Simulation},
     plan::Plan,

@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use crate::common;
 
 use common::plan_of;
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config, Time,
+    Time,
     belief::{AddressId, MemberId, Status},
     formulas,
     swim::Event,

@@ -1,7 +1,8 @@
 //! Explains wrong member states: false positives, partitions that do not heal, and undetected crashes.
 
+use wavetank_applications::app;
 use wavetank_protocol::{
-    Nanos, app,
+    Nanos,
     message::{MessageKind, Primary},
     time::MINUTE,
 };

@@ -6,8 +6,9 @@
 use std::{cell::Cell, collections::BTreeMap, ops::RangeInclusive};
 
 use serde_json::{Map, Value};
+use wavetank_applications::{Config, app};
 use wavetank_protocol::{
-    Config, Nanos, Time, app,
+    Nanos, Time,
     belief::MemberId,
     config::RejectReason,
     message::{MessageKind, Packet, Primary},

@@ -6,7 +6,8 @@
 
 use std::ops::RangeInclusive;
 
-use wavetank_protocol::{Config, Nanos, app, formulas::retransmit_limit, message::MessageKind};
+use wavetank_applications::{Config, app};
+use wavetank_protocol::{Nanos, formulas::retransmit_limit, message::MessageKind};
 use wavetank_sim_core::{
     Slot,
     expectation::Deadline,

@@ -1,7 +1,8 @@
 //! Estimates the packets in flight on slow or delayed links, and the suspicions caused by late or
 //! lost acks.
 
-use wavetank_protocol::{Config, Nanos, formulas, time::SECOND};
+use wavetank_applications::Config;
+use wavetank_protocol::{Nanos, formulas, time::SECOND};
 use wavetank_sim_core::{
     net::{mean_latency, mean_loss},
     plan::{Action, Bandwidth, LinkSpec, PathFault, Plan},

@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
+use wavetank_applications::{Config, app::Kind};
 use wavetank_protocol::{
-    Config, Nanos,
-    app::Kind,
+    Nanos,
     formulas::{push_pull_scale, retransmit_limit},
     time::SECOND,
 };

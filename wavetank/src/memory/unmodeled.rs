@@ -3,7 +3,8 @@
 //! The matches in this module are exhaustive, so a new action or application does not compile until
 //! it is classified.
 
-use wavetank_protocol::{Config, app::Kind, formulas::suspicion_limits};
+use wavetank_applications::{Config, app::Kind};
+use wavetank_protocol::formulas::suspicion_limits;
 use wavetank_sim_core::plan::{
     Action, AppAction, Entry, NetworkChange, PathFault, Plan, SerfAction, Start,
 };

@@ -1,12 +1,11 @@
 //! The answers that a Consul agent gives about services and locks: the catalog, the health API and
 //! DNS. They differ, because only the last two consider checks.
 
-use wavetank_protocol::{
-    belief::MemberId,
+use wavetank_applications::{
     consul::{Catalog, Check, Definitions, Health, LockId, Service, ServiceId},
     raft,
-    time::SECOND,
 };
+use wavetank_protocol::{belief::MemberId, time::SECOND};
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,

@@ -5,9 +5,9 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
+use wavetank_applications::app::ring::WALL_START;
 use wavetank_protocol::{
     Time,
-    app::ring::WALL_START,
     belief::MemberId,
     serf::{
         self,

@@ -5,8 +5,9 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Compat, Config, Nanos,
+    Compat, Nanos,
     belief::{AddressId, AttributesId, Belief, BeliefId, Interner, MemberId},
     config::RejectReason,
     message::{MessageKind, Packet, Primary, Purpose},

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use wavetank_applications::app::{Entry, Event, ReceivedVia};
 use wavetank_protocol::{
     Nanos, Time,
-    app::{Entry, Event, ReceivedVia},
     time::{MILLISECOND, SECOND},
 };
 use wavetank_sim_core::{Slot, watch::EventContext};

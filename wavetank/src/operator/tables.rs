@@ -1,12 +1,12 @@
 //! The tables that the commands of an agent print (serf 13.1).
 
 use crate::trace::{date, status_name};
+use wavetank_applications::app::{
+    Entry,
+    quorum::required_replicas,
+    ring::{Instance, InstanceState, write_time},
+};
 use wavetank_protocol::{
-    app::{
-        Entry,
-        quorum::required_replicas,
-        ring::{Instance, InstanceState, write_time},
-    },
     belief::{AddressId, AttributesId, Interner, MemberId},
     serf::{self, event::QueueName, payloads::PayloadTable},
     time::SECOND,

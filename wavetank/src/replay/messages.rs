@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use wavetank_applications::app::Event;
 use wavetank_protocol::{
     Nanos, Time,
-    app::Event,
     serf::{lamport::LTime, payloads::MessageBodyId},
 };
 use wavetank_reports::replay::{Change, Message};

@@ -2,10 +2,8 @@
 
 use std::io::Write;
 
-use wavetank_protocol::{
-    app::{Event, Kind, ReceivedVia},
-    belief::Interner,
-};
+use wavetank_applications::app::{Event, Kind, ReceivedVia};
+use wavetank_protocol::belief::Interner;
 use wavetank_sim_core::watch::AppStep;
 
 use super::{TraceWriter, date};

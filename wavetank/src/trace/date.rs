@@ -27,7 +27,7 @@ pub(crate) fn date(wall_time: Time) -> String {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_protocol::app::ring::WALL_START;
+    use wavetank_applications::app::ring::WALL_START;
 
     use super::*;
 

@@ -2,7 +2,8 @@
 
 use std::io::Write;
 
-use wavetank_protocol::{Config, formulas::expected_confirmations};
+use wavetank_applications::Config;
+use wavetank_protocol::formulas::expected_confirmations;
 use wavetank_sim_core::plan::RepeatInterval;
 
 use super::TraceWriter;

@@ -9,8 +9,9 @@ use std::{
 
 use serde::Serialize;
 use serde_json::{Map, Value};
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config, Time,
+    Time,
     belief::{AddressId, AttributesId, Interner, MemberId, Status},
     config::RejectReason,
     message::{Message, MessageKind, Packet, Primary, Purpose},

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, rc::Rc};
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_reports::{
     Report,
     report::{OrderedMap, Run},

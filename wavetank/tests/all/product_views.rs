@@ -91,7 +91,7 @@ fn quorum_losses_match_the_rings_at_all_times() {
         let fails = |slot: &Slot| {
             let ring = sim.lan().ring(*slot);
             let timeout = sim.lan().config(*slot).app.expect("a ring").heartbeat_timeout;
-            let expiry = |version| wavetank_protocol::app::ring::write_time(version) + timeout;
+            let expiry = |version| wavetank_applications::app::ring::write_time(version) + timeout;
             let old = ring.iter().filter(|(_, e)| expiry(e.version) < sim.lan().wall_clock(*slot));
             let factor = sim.lan().config(*slot).app.expect("a ring").replication_factor as usize;
             old.count() + factor / 2 + 1 > factor

@@ -6,9 +6,9 @@ mod serf;
 use serde_json::{Value, json};
 use wavetank::{
     Plan, Scenario, Slot,
+    applications::{Config, app::Kind},
     protocol::{
-        Config, Nanos,
-        app::Kind,
+        Nanos,
         belief::{AddressId, Attributes, Belief, Interner, MemberId, Status},
         formulas::{push_pull_scale, retransmit_limit, suspicion_limits, suspicion_timeout},
         serf::{

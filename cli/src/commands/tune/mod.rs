@@ -9,10 +9,10 @@ use std::{
 
 use wavetank::{
     Options, Scenario,
+    applications::Config,
     config_files::{
         ExportOptions, Form, Imported, OnInexpressible, Pool, Product, Remarks, export,
     },
-    protocol::Config,
     reports::Figure,
     scenarios::{CheckedScenario, server_setting},
     sim_core::plan::Plan,

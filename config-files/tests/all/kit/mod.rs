@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use wavetank_applications::Config;
 use wavetank_config_files::{
     ExportOptions, Exported, File, Form, Imported, Inexpressible, Note, NoteKind, OnInexpressible,
     Origin, Pool, Product, export, guess, import,
 };
-use wavetank_protocol::Config;
 
 /// Imports one text, which must succeed.
 pub fn read(product: Product, text: &str) -> Imported {

@@ -1,6 +1,7 @@
 //! Actions for applications that run on memberlist.
 
-use wavetank_protocol::{app::alertmanager::Receiver, rng::Probability};
+use wavetank_applications::app::alertmanager::Receiver;
+use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::plan::{Action, Alerts, AppAction, NetworkChange, Selector};
 
 use super::{CHANGE, CONDITION, Verb, VerbReader, WHO};

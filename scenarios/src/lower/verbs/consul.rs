@@ -1,9 +1,7 @@
 //! The actions on Consul's services and locks.
 
-use wavetank_protocol::{
-    consul::{Control, LockId, ServiceId, ServiceState},
-    time::SECOND,
-};
+use wavetank_applications::consul::{Control, LockId, ServiceId, ServiceState};
+use wavetank_protocol::time::SECOND;
 use wavetank_sim_core::plan::{Action, Applications, Candidates, Change, Pick, Role, Selector};
 
 use super::{CONDITION, Verb, VerbReader};

@@ -1,6 +1,6 @@
 //! Actions on nodes: starting, stopping, settings, metadata, clocks and slowdowns.
 
-use wavetank_protocol::Config;
+use wavetank_applications::Config;
 use wavetank_sim_core::{
     Slot,
     plan::{

@@ -3,8 +3,8 @@
 //! Oversized messages and invalid regular expressions are only warnings, so that the run can show
 //! how Serf handles them.
 
+use wavetank_applications::Config;
 use wavetank_protocol::{
-    Config,
     belief::PORT,
     serf::{self, filter::Filter, payloads::Tags, wire},
 };

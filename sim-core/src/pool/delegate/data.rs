@@ -1,7 +1,8 @@
 //! Data shared by all nodes' delegates, and the sizes of their messages and states.
 
+use wavetank_applications::app;
 use wavetank_protocol::{
-    app, serf,
+    serf,
     sizes::{Contents, SharedDelegateData},
     swim::{Includes, UserState},
 };

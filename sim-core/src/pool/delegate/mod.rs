@@ -9,10 +9,13 @@ pub(crate) mod app;
 mod data;
 pub(crate) mod serf;
 
-use wavetank_protocol::{
-    Config, NEVER, Nanos, Time,
+use wavetank_applications::{
+    Config,
     app::quorum::Check,
     app::{App, Kind},
+};
+use wavetank_protocol::{
+    NEVER, Nanos, Time,
     belief::{AddressId, Attributes, AttributesId},
     message::AckPayload,
     prefetch::prefetch,
@@ -58,7 +61,7 @@ impl Delegate {
     /// the node starts in a converged cluster.
     fn app(
         env: &mut Env<'_, NodeView<'_>, NodeOutbox<'_>>,
-        config: Option<wavetank_protocol::app::Config>,
+        config: Option<wavetank_applications::app::Config>,
         identity: Identity,
         converged: bool,
     ) -> Self {

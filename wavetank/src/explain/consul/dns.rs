@@ -1,6 +1,7 @@
 //! Explains wrong DNS answers, and queries that fail or hang.
 
-use wavetank_protocol::{Nanos, consul::Check};
+use wavetank_applications::consul::Check;
+use wavetank_protocol::Nanos;
 use wavetank_sim_core::Slot;
 
 use super::{
@@ -27,7 +28,7 @@ fn queries<'s>(all: &'s Servers<'s>, resolver: Slot) -> Requests<'s> {
 pub(super) fn slow_check(all: &Servers<'_>, state: &Line, length: Nanos) -> Option<Blame> {
     let name = state.text("service");
     let service = all.settings.applications.definitions.services.iter().find(|s| s.name == name)?;
-    let hangs = state.text("status") == wavetank_protocol::consul::ServiceState::Hung.name();
+    let hangs = state.text("status") == wavetank_applications::consul::ServiceState::Hung.name();
     let (cause, sentence) = match service.check {
         Check::None => (NO_CHECK, format!("`{name}` has no `check`, so its agent never noticed")),
         Check::Ttl { ttl, .. } => (

@@ -1,6 +1,7 @@
 //! Explains locks with two holders, locks that a healthy holder lost, and slow failovers.
 
-use wavetank_protocol::{Nanos, consul::Lock};
+use wavetank_applications::consul::Lock;
+use wavetank_protocol::Nanos;
 use wavetank_sim_core::{Slot, plan::Action};
 
 use super::{

@@ -8,7 +8,8 @@ mod locks;
 mod requests;
 mod servers;
 
-use wavetank_protocol::{Nanos, consul::WRITE_INTERVAL, time::SECOND};
+use wavetank_applications::consul::WRITE_INTERVAL;
+use wavetank_protocol::{Nanos, time::SECOND};
 use wavetank_sim_core::{Slot, expectation::Deadline, plan::Plan};
 
 use super::{

@@ -2,10 +2,8 @@
 
 use std::{cell::RefCell, collections::BTreeMap};
 
-use wavetank_protocol::{
-    Nanos,
-    consul::{Error, WRITE_INTERVAL},
-};
+use wavetank_applications::consul::{Error, WRITE_INTERVAL};
+use wavetank_protocol::Nanos;
 use wavetank_sim_core::{
     Slot,
     plan::{Action, CrashKind},

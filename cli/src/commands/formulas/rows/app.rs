@@ -1,9 +1,11 @@
 //! Idle load from applications other than Serf (applications 4, 5).
 
 use wavetank::{
-    protocol::{
+    applications::{
         Config,
         app::{self, Kind, networkdb::ATTACHMENT_STATE_LEN, ring},
+    },
+    protocol::{
         formulas::retransmit_limit,
         time::{MINUTE, SECOND},
     },

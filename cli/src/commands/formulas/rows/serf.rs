@@ -2,8 +2,8 @@
 
 use serde_json::json;
 use wavetank::{
+    applications::Config,
     protocol::{
-        Config,
         formulas::retransmit_limit,
         serf,
         time::{Nanos, SECOND},

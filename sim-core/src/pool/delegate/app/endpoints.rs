@@ -7,7 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank_protocol::{Nanos, Time, app::Event};
+use wavetank_applications::app::Event;
+use wavetank_protocol::{Nanos, Time};
 
 use super::measures::{EntryKey, EntryKind};
 use crate::{

@@ -3,11 +3,8 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use wavetank_protocol::{
-    Nanos, Time,
-    app::{Entry, Event, Kind, ReceivedVia},
-    belief::MemberId,
-};
+use wavetank_applications::app::{Entry, Event, Kind, ReceivedVia};
+use wavetank_protocol::{Nanos, Time, belief::MemberId};
 
 use super::{endpoints::Endpoints, metrics::AppCounts, quorum::QuorumLosses};
 use crate::{

@@ -10,14 +10,14 @@ mod quorum;
 
 use std::collections::BTreeMap;
 
-pub use wavetank_protocol::app::Event;
+pub use wavetank_applications::app::Event;
+use wavetank_applications::app::{
+    App, AppNode, AppOutbox, Entry, Kind,
+    quorum::Check,
+    ring::{self, Instance, InstanceState},
+};
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    app::{
-        App, AppNode, AppOutbox, Entry, Kind,
-        quorum::Check,
-        ring::{self, Instance, InstanceState},
-    },
     belief::{AddressId, MemberId},
     message::{Message, MessageKind, Packet},
     swim::{Env, Node, Outbox},

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank_protocol::{Time, app::Kind, belief::MemberId};
+use wavetank_applications::app::Kind;
+use wavetank_protocol::{Time, belief::MemberId};
 
 use crate::{
     Slot,

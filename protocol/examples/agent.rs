@@ -1,7 +1,8 @@
 //! A Serf agent on blocking sockets and threads.
 //!
 //! Usage: `agent NAME ADDRESS [PEER...]`. The agent prints its events, echoes queries, sends each
-//! line of its input as a user event, and leaves the cluster when the input ends.
+//! line of its input as a user event, and leaves the cluster when the input ends. To encrypt
+//! its traffic, set `ENCRYPT_KEY` to the output of `serf keygen`.
 
 use std::{
     collections::BTreeMap,
@@ -13,10 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use wavetank_protocol::{
-    Serf,
-    endpoint::{ConnectionId, Options, SerfConfig, SerfEvent, Tags, Transmit},
-};
+use wavetank_protocol::{Config, ConnectionId, Serf, SerfEvent, Transmit};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -34,8 +32,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let addresses = args.map(|arg| arg.parse()).collect::<Result<Vec<SocketAddr>, _>>()?;
     let (&address, peers) = addresses.split_first().ok_or("missing address")?;
     let (udp, listener) = (Arc::new(UdpSocket::bind(address)?), TcpListener::bind(address)?);
-    let options = Options::new(name, address);
-    let mut serf = Serf::new(options, SerfConfig::library(), &Tags::new(), Instant::now())?;
+    let mut config = Config::lan(name, address);
+    if let Ok(key) = std::env::var("ENCRYPT_KEY") {
+        config.keys.push(key.parse()?);
+    }
+    let mut serf = Serf::new(config, Instant::now())?;
     serf.join(Instant::now(), peers)?;
 
     // One thread for each source of input.
@@ -77,11 +78,8 @@ fn main() -> Result<(), Box<dyn Error>> {
                 Transmit::Request { connection, to, bytes } => {
                     _ = thread::spawn(move || {
                         let stream = TcpStream::connect_timeout(&to, TIMEOUT).ok();
-                        read(
-                            stream.filter(|stream| write(stream, &bytes)).as_ref(),
-                            connection,
-                            &tx,
-                        );
+                        let stream = stream.filter(|stream| write(stream, &bytes));
+                        read(stream.as_ref(), connection, &tx);
                     });
                 }
                 Transmit::Reply { connection, bytes } => {
@@ -113,7 +111,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                 incoming.remove(&id);
                 serf.handle_closed(now, id);
             }
-            Ok(Input::Line(Some(line))) => result = serf.user_event(now, &line, b"", false),
+            Ok(Input::Line(Some(line))) => result = serf.user_event(now, &line, b""),
             Ok(Input::Line(None)) => serf.leave(now),
             Err(_) => {}
         }

@@ -71,7 +71,7 @@ impl AddressId {
     }
 }
 
-/// A member's state in a view, numbered as on the wire (`state.go: NodeStateType`).
+/// A member's state in a memberlist node's view, numbered as on the wire (`state.go: NodeStateType`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Status {

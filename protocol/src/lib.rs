@@ -1,67 +1,49 @@
-//! Sans-IO implementations of HashiCorp's memberlist (SWIM with the Lifeguard extensions) and Serf.
-//!
-//! - [`Memberlist`] is a node that tracks cluster membership, detects failures and gossips messages.
-//! - [`Serf`] is a node that adds tags, user events, queries and graceful leaves.
-//!
-//! Both are wire-compatible with the Go libraries, including compression, checksums, labels and
-//! AES-GCM encryption. They have no sockets, threads or clocks, so they work with any runtime. The
-//! application passes in bytes and the time, and polls for bytes to send, the next deadline and
-//! events. The [`endpoint`] module describes this loop, and `examples/agent.rs` implements it.
-//!
-//! The Wavetank simulator runs the same state machines.
-//!
-//! # Features
-//!
-//! - `endpoint` (default): the two node types.
-//! - `internals`: shows the simulator's interface in this documentation. It has no stable API.
+#![doc = include_str!("../README.md")]
 
-// `ARCHITECTURE.md` describes the internal modules. Comments cite the sections of `docs/spec`
-// (`memberlist 6.3`) and the corresponding Go functions (`state.go: probeNode`).
-
-pub mod config;
-#[cfg(feature = "endpoint")]
-pub mod endpoint;
-pub mod formulas;
-pub mod time;
-pub mod wire;
-
-mod table;
-
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod belief;
-#[cfg(feature = "endpoint")]
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod codec;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod intern;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod message;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod order;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod prefetch;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod queue;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod rng;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod select;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod serf;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod sizes;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod swim;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod tables;
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub mod view;
+// `ARCHITECTURE.md` in the Wavetank repository describes the modules. Comments cite the sections of
+// its `docs/spec` (`memberlist 6.3`) and the corresponding Go functions (`state.go: probeNode`).
 
 #[cfg(feature = "endpoint")]
-#[doc(inline)]
-pub use endpoint::{Memberlist, Serf};
-#[cfg_attr(all(doc, not(feature = "internals")), doc(hidden))]
-pub use {
+mod endpoint;
+
+#[cfg(feature = "endpoint")]
+pub use endpoint::{
+    Config, ConfigError, ConnectionId, Error, Key, KeyError, Malformed, Member, MemberEvent,
+    MemberState, Memberlist, MemberlistEvent, Query, QueryId, QueryOptions, Serf, SerfEvent,
+    SerfMember, SerfStatus, Tags, Transmit,
+};
+#[doc(hidden)]
+pub use internal::{
     config::{Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks},
     time::{NEVER, Nanos, Time},
+    *,
 };
+
+/// The state machines, as the simulator uses them. They are not part of the stable API.
+///
+/// The files are directly in `src`, and the items are imported from the crate root. To read their
+/// documentation, run `cargo doc --document-private-items`.
+#[path = ""]
+mod internal {
+    pub mod belief;
+    pub mod bounds;
+    #[cfg(feature = "endpoint")]
+    pub mod codec;
+    pub mod config;
+    pub mod formulas;
+    pub mod intern;
+    pub mod message;
+    pub mod order;
+    pub mod prefetch;
+    pub mod queue;
+    pub mod rng;
+    pub mod select;
+    pub mod serf;
+    pub mod sizes;
+    pub mod swim;
+    pub(crate) mod table;
+    pub mod tables;
+    pub mod time;
+    pub mod view;
+    pub mod wire;
+}

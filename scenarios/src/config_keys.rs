@@ -6,7 +6,7 @@
 use std::fmt;
 
 use wavetank_applications::{Config, app};
-use wavetank_protocol::{Nanos, serf};
+use wavetank_protocol::{Nanos, bounds};
 
 use crate::{keys::ValueType, parse_duration, write_duration};
 
@@ -197,18 +197,19 @@ fields! { Nanos: Duration; u32: Number; u8: Number; bool: Flag; }
 
 /// Defines each layer's settings: name, optional bounds and description.
 macro_rules! config_keys {
-    ($($layer:ident { $($name:ident $([$least:expr, $most:expr])? $help:literal;)* })*) => {
+    ($($layer:ident { $($name:ident $([$($bound:expr),*])? $help:literal;)* })*) => {
         /// All scalar settings, in the order that a resolved scenario lists them.
         pub static CONFIG_KEYS: &[ConfigKey] = &[$($(ConfigKey {
             name: stringify!($name),
             help: $help,
-            bounds: config_keys!(@bounds $($least, $most)?),
+            bounds: config_keys!(@bounds $($($bound),*)?),
             layer: Layer::$layer,
             get: |config| config_keys!(@get $layer config $name),
             set: |config, value| config_keys!(@set $layer config $name value),
         },)*)*];
     };
     (@bounds) => { (0, u64::MAX) };
+    (@bounds $both:expr) => { $both };
     (@bounds $least:expr, $most:expr) => { ($least, $most) };
     (@get Memberlist $config:ident $name:ident) => { Some($config.$name.value()) };
     (@get Serf $config:ident $name:ident) => { $config.serf.map(|serf| serf.$name.value()) };
@@ -228,9 +229,6 @@ macro_rules! config_keys {
     };
 }
 
-/// Upper bound for Serf's message size limits: a message must fit in one UDP packet.
-const MAX_MESSAGE_SIZE: u64 = 65_000;
-const MAX_EVENT_SIZE: u64 = serf::Config::MAX_USER_EVENT_SIZE as u64;
 /// The upper bound of an unbounded setting.
 const NO_MAX: u64 = u64::MAX;
 
@@ -243,15 +241,15 @@ config_keys! {
         gossip_interval "Time between gossip rounds. 0 disables gossip.";
         gossip_to_the_dead_time "How long a node keeps gossiping to dead members.";
         dead_node_reclaim_time "Time until a dead node's name can be reused at another address. 0 means never.";
-        indirect_checks [0, 1000] "Number of nodes asked to send an indirect probe.";
-        retransmit_mult [0, 1000] "Each node sends a broadcast `retransmit_mult * ceil(log10(N+1))` times, for N members.";
-        suspicion_mult [0, 1000] "The minimum suspicion timeout is `suspicion_mult * max(1, log10(N)) * probe_interval`.";
-        suspicion_max_timeout_mult [1, 1000] "Timeout of an unconfirmed suspicion, as a multiple of the minimum timeout.";
-        awareness_max_multiplier [1, 1000] "Maximum factor by which an unhealthy node lengthens its probe interval.";
-        gossip_nodes [0, 1000] "Number of nodes to gossip to in each round.";
-        handoff_queue_depth [1, 1_000_000] "Maximum number of received messages waiting to be handled.";
-        udp_buffer_size [512, 67_108_864] "Maximum UDP packet size in bytes.";
-        protocol_version [1, 5] "memberlist protocol version.";
+        indirect_checks [bounds::INDIRECT_CHECKS] "Number of nodes asked to send an indirect probe.";
+        retransmit_mult [bounds::RETRANSMIT_MULT] "Each node sends a broadcast `retransmit_mult * ceil(log10(N+1))` times, for N members.";
+        suspicion_mult [bounds::SUSPICION_MULT] "The minimum suspicion timeout is `suspicion_mult * max(1, log10(N)) * probe_interval`.";
+        suspicion_max_timeout_mult [bounds::SUSPICION_MAX_TIMEOUT_MULT] "Timeout of an unconfirmed suspicion, as a multiple of the minimum timeout.";
+        awareness_max_multiplier [bounds::AWARENESS_MAX_MULTIPLIER] "Maximum factor by which an unhealthy node lengthens its probe interval.";
+        gossip_nodes [bounds::GOSSIP_NODES] "Number of nodes to gossip to in each round.";
+        handoff_queue_depth [bounds::HANDOFF_QUEUE_DEPTH] "Maximum number of received messages waiting to be handled.";
+        udp_buffer_size [bounds::MIN_PACKET_BYTES, 67_108_864] "Maximum UDP packet size in bytes.";
+        protocol_version [bounds::PROTOCOL_VERSION] "memberlist protocol version.";
         processors [1, 1024] "CPUs available to the process (`GOMAXPROCS`). A value of 1 changes how a packet backlog is handled.";
         disable_tcp_pings "Disables the TCP fallback ping that accompanies indirect probes.";
         enable_compression "Compresses messages.";
@@ -274,15 +272,15 @@ config_keys! {
         recent_intent_timeout "How long join and leave intents for unknown nodes are buffered.";
         queue_check_interval [1, NO_MAX] "Time between queue depth checks.";
         handler_time "Time the application spends on each event. Not a Serf setting.";
-        queue_depth_warning [0, 1_000_000_000] "Queue depth at which Serf logs a warning.";
-        max_queue_depth [0, 1_000_000_000] "Queue depth above which Serf drops messages.";
-        min_queue_depth [0, 1_000_000_000] "If above 0, replaces `max_queue_depth` with `max(min_queue_depth, 2 * N)`, for N members.";
-        event_buffer [1, 65_536] "Size of the ring buffer that deduplicates user events.";
-        query_buffer [1, 65_536] "Size of the ring buffer that deduplicates queries.";
-        query_timeout_mult [1, 100_000] "The default query timeout is `gossip_interval * query_timeout_mult * ceil(log10(N+1))`.";
-        query_response_size_limit [0, MAX_MESSAGE_SIZE] "Maximum size of an encoded query response in bytes.";
-        query_size_limit [0, MAX_MESSAGE_SIZE] "Maximum size of an encoded query in bytes.";
-        user_event_size_limit [0, MAX_EVENT_SIZE] "Maximum size of an encoded user event in bytes.";
+        queue_depth_warning [bounds::QUEUE_DEPTH] "Queue depth at which Serf logs a warning.";
+        max_queue_depth [bounds::QUEUE_DEPTH] "Queue depth above which Serf drops messages.";
+        min_queue_depth [bounds::QUEUE_DEPTH] "If above 0, replaces `max_queue_depth` with `max(min_queue_depth, 2 * N)`, for N members.";
+        event_buffer [bounds::RING_BUFFER] "Size of the ring buffer that deduplicates user events.";
+        query_buffer [bounds::RING_BUFFER] "Size of the ring buffer that deduplicates queries.";
+        query_timeout_mult [bounds::QUERY_TIMEOUT_MULT] "The default query timeout is `gossip_interval * query_timeout_mult * ceil(log10(N+1))`.";
+        query_response_size_limit [bounds::QUERY_SIZE_LIMIT] "Maximum size of an encoded query response in bytes.";
+        query_size_limit [bounds::QUERY_SIZE_LIMIT] "Maximum size of an encoded query in bytes.";
+        user_event_size_limit [bounds::USER_EVENT_SIZE_LIMIT] "Maximum size of an encoded user event in bytes.";
         serf_protocol_version [2, 5] "Serf protocol version. Queries require 4 or later.";
         snapshot "Keeps a snapshot (as if `SnapshotPath` were set) that `restart` can restore.";
         rejoin_after_leave "Keeps the snapshot's member list after a leave, so that the node rejoins on restart.";

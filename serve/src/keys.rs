@@ -1,7 +1,5 @@
 //! Reads encryption keys. No error message contains a key.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use wavetank_protocol::codec::random_bytes;
 use wavetank_sim_core::plan::{Action, Plan, SerfAction};
 
 use crate::{Error, Key};
@@ -24,9 +22,7 @@ pub fn parse_keys(text: &str) -> Result<Vec<Key>, String> {
         return Err(format!("expected 1 to {MAX_KEYS} keys, found {}", texts.len()));
     }
     let parse = |(number, text): (usize, &String)| {
-        let bytes = BASE64_STANDARD.decode(text);
-        let bytes = bytes.map_err(|_| format!("key {number} is not valid base64"))?;
-        Key::new(&bytes).map_err(|error| format!("key {number}: {error}"))
+        text.parse::<Key>().map_err(|error| format!("key {number}: {error}"))
     };
     (1..).zip(&texts).map(parse).collect()
 }
@@ -49,8 +45,7 @@ pub(crate) fn for_plan(plan: &Plan, given: &[Key]) -> Result<Vec<Key>, Error> {
     let count =
         installed.map(|keyring| u64::BITS - keyring.keys.leading_zeros()).chain(rotated).max();
     let mut keys = given.to_vec();
-    let random = || Key::new(&random_bytes::<32>()).expect("32 bytes are a valid key");
-    keys.resize_with(given.len().max(count.unwrap_or(0) as usize), random);
+    keys.resize_with(given.len().max(count.unwrap_or(0) as usize), Key::generate);
     Ok(keys)
 }
 
@@ -75,7 +70,10 @@ mod tests {
     fn errors_do_not_contain_the_key() {
         let error = |text: &str| parse_keys(text).expect_err("invalid keys");
         assert_eq!(error(""), "expected 1 to 32 keys, found 0");
-        assert_eq!(error(&format!("{KEY} secret!")), "key 2 is not valid base64");
+        assert_eq!(
+            error(&format!("{KEY} secret!")),
+            "key 2: invalid key: expected base64, as printed by `consul keygen` or `serf keygen`"
+        );
         assert_eq!(error("c2VjcmV0"), "key 1: invalid key length 6: expected 16, 24 or 32 bytes");
     }
 }

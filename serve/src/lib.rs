@@ -23,7 +23,7 @@ use wavetank_sim_core::plan::Plan;
 pub use ipnet::IpNet;
 pub use keys::parse_keys;
 pub use server::Server;
-pub use wavetank_protocol::endpoint::Key;
+pub use wavetank_protocol::Key;
 
 /// The settings of a [`Server`].
 #[derive(Clone, Debug)]

@@ -37,7 +37,7 @@ use crate::{
         packet::{ReceiveOptions, SendOptions},
         seal::{
             Cipher, NONCE,
-            aes::{Key, Keyring},
+            aes::{Key, Keyring, random_bytes},
         },
     },
 };
@@ -130,17 +130,6 @@ pub struct Codec {
     /// The Lamport times and IDs of the most recent internal queries that were sent. A response does
     /// not say what kind of query it answers.
     internal_queries: VecDeque<(LTime, u32)>,
-}
-
-/// Returns bytes from the operating system's secure random number generator.
-///
-/// # Panics
-///
-/// Panics if the operating system cannot provide them.
-pub fn random_bytes<const N: usize>() -> [u8; N] {
-    let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).expect("the operating system provides random numbers");
-    bytes
 }
 
 impl Codec {

@@ -1,7 +1,5 @@
 //! Translates Serf's messages and its push/pull state.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-
 use super::{
     Codec, Directory, LocalNode, Tables, decode_address, decode_member, encode_address,
     encode_member,
@@ -284,9 +282,8 @@ impl Codec {
                 let keyring = self.keyring(config).filter(|_| lists_keys);
                 let keys =
                     keyring.into_iter().flat_map(|ring| ring.installed().take(MAX_LISTED_KEYS));
-                let keys: Vec<crate::wire::Text<'_>> = keys
-                    .map(|key| BASE64_STANDARD.encode(key.as_bytes()).into_bytes().into())
-                    .collect();
+                let keys: Vec<crate::wire::Text<'_>> =
+                    keys.map(|key| key.to_base64().into_bytes().into()).collect();
                 let message = match (success, config.encryption) {
                     (true, _) => "",
                     (false, None) => "encryption is not enabled",

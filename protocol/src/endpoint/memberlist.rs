@@ -6,8 +6,8 @@ use std::{
 };
 
 use super::{
-    ConnectionId, Error, Key, MemberState, Options, Transmit,
-    node::{CallEnv, Endpoint, Layer, START, nanos},
+    Config, ConfigError, ConnectionId, Error, Key, MemberState, Transmit,
+    node::{CallEnv, Endpoint, Layer, START, packet_limit, timeout_nanos},
     store::Effect,
 };
 use crate::{
@@ -18,9 +18,6 @@ use crate::{
     swim::{Event, Input, JoinInitiator, Node},
     wire::stream::MAX_BYTES,
 };
-
-/// The bytes that a packet needs around a user message, besides the label and encryption.
-const PACKET_OVERHEAD: u32 = 5;
 
 /// A member of a memberlist cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,35 +73,13 @@ pub enum MemberlistEvent {
 
 /// A node in a cluster of HashiCorp's [memberlist](https://github.com/hashicorp/memberlist).
 ///
-/// See the [module documentation](super) for how to drive it.
-///
-/// ```
-/// use std::time::Instant;
-/// use wavetank_protocol::{Memberlist, endpoint::{Options, Transmit}};
-///
-/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let now = Instant::now();
-/// let mut a = Memberlist::new(Options::new("a", "127.0.0.1:7001".parse()?), b"", now)?;
-/// let mut b = Memberlist::new(Options::new("b", "127.0.0.1:7002".parse()?), b"", now)?;
-///
-/// // A join is one request and one reply over TCP.
-/// a.join(now, &["127.0.0.1:7002".parse()?]);
-/// let Some(Transmit::Request { connection, bytes, .. }) = a.poll_transmit() else { panic!() };
-/// let incoming = b.accept(now);
-/// b.handle_data(now, incoming, &bytes)?;
-/// let Some(Transmit::Reply { bytes, .. }) = b.poll_transmit() else { panic!() };
-/// a.handle_data(now, connection, &bytes)?;
-///
-/// assert_eq!(a.members().count(), 2);
-/// assert_eq!(b.members().count(), 2);
-/// # Ok(())
-/// # }
-/// ```
+/// The [crate documentation](crate) has an example, and describes how to drive a node. Names in
+/// parentheses are those of the Go API.
 #[derive(Debug)]
 pub struct Memberlist(Box<Endpoint<Plain>>);
 
 /// The layer of a node without Serf.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Plain {
     local_state: Vec<u8>,
 }
@@ -114,10 +89,15 @@ impl Memberlist {
     ///
     /// # Errors
     ///
-    /// Fails if an option is invalid or `meta` is longer than 512 bytes.
-    pub fn new(options: Options, meta: &[u8], now: Instant) -> Result<Self, Error> {
+    /// Fails if a setting is invalid.
+    pub fn new(mut config: Config, now: Instant) -> Result<Self, ConfigError> {
+        if !config.tags.is_empty() {
+            return Err(ConfigError::new("tags", "only Serf nodes have tags; use `meta` instead"));
+        }
+        let meta = std::mem::take(&mut config.meta);
+        let (memberlist, _) = config.validate()?;
         let (mut endpoint, identity) =
-            Endpoint::new(options, None, Plain::default(), meta.to_vec(), now)?;
+            Endpoint::new(&config, (memberlist, None), Plain::default(), meta, now)?;
         endpoint.call(|node, _, mut env| *node = Node::create(&mut env, identity, START));
         endpoint.finish();
         Ok(Self(Box::new(endpoint)))
@@ -131,6 +111,13 @@ impl Memberlist {
         all.filter(|member| !member.state.is_dead_or_left())
     }
 
+    /// Returns the alive or suspect member with this name.
+    pub fn member(&self, name: &str) -> Option<Member> {
+        let store = &self.0.store;
+        let found = member(&self.0, store.view.get(*store.names.get(name)?)?);
+        (!found.state.is_dead_or_left()).then_some(found)
+    }
+
     /// Joins a cluster by syncing with each address in turn (`Join`). Replaces an unfinished join.
     /// Ends with [`MemberlistEvent::JoinFinished`].
     pub fn join(&mut self, now: Instant, addresses: &[SocketAddr]) {
@@ -139,16 +126,16 @@ impl Memberlist {
     }
 
     /// Announces that this node is leaving (`Leave`). Keep driving the node until
-    /// [`MemberlistEvent::LeaveFinished`], which takes at most `timeout` unless that is zero.
+    /// [`MemberlistEvent::LeaveFinished`], which takes at most `timeout`.
     pub fn leave(&mut self, now: Instant, timeout: Duration) {
-        self.call(now, |node, env| node.leave(env, nanos(timeout)));
+        self.call(now, |node, env| node.leave(env, timeout_nanos(timeout)));
     }
 
     /// Announces new metadata (`UpdateNode`).
     ///
     /// # Errors
     ///
-    /// Fails if `meta` is longer than 512 bytes.
+    /// Fails if `meta` is longer than 512 bytes or does not fit in a packet.
     pub fn set_meta(&mut self, now: Instant, meta: &[u8]) -> Result<(), Error> {
         let attributes = self.0.own_attributes(meta.to_vec())?;
         self.call(now, |node, env| node.update(env, attributes, 0));
@@ -171,9 +158,9 @@ impl Memberlist {
     ///
     /// # Errors
     ///
-    /// Fails if the message does not fit in a packet of `udp_buffer_size` bytes.
+    /// Fails if the message does not fit in a packet of [`Config::udp_buffer_size`] bytes.
     pub fn broadcast(&mut self, now: Instant, message: &[u8]) -> Result<(), Error> {
-        let id = self.intern_message(message, self.packet_limit())?;
+        let id = self.intern_message(message, packet_limit(&self.0.config))?;
         let (message, len) = (Message::user(id), message.len() as u32);
         self.0.store.out.broadcasts.push(BroadcastName::Unique, message, len, Notify::None, false);
         self.call(now, |node, env| node.rearm_gossip(env, false));
@@ -184,14 +171,14 @@ impl Memberlist {
     ///
     /// # Errors
     ///
-    /// Fails if the message does not fit in a packet of `udp_buffer_size` bytes.
+    /// Fails if the message does not fit in a packet of [`Config::udp_buffer_size`] bytes.
     pub fn send_best_effort(
         &mut self,
         now: Instant,
         to: SocketAddr,
         message: &[u8],
     ) -> Result<(), Error> {
-        let id = self.intern_message(message, self.packet_limit())?;
+        let id = self.intern_message(message, packet_limit(&self.0.config))?;
         let to = self.0.store.intern_address(to);
         self.call(now, |node, env| node.send_best_effort(env, to, id));
         Ok(())
@@ -212,12 +199,6 @@ impl Memberlist {
         let to = self.0.store.intern_address(to);
         self.call(now, |node, env| node.send_reliable(env, to, id));
         Ok(())
-    }
-
-    fn packet_limit(&self) -> u32 {
-        let config = &self.0.config;
-        let overhead = PACKET_OVERHEAD + config.label_overhead() + config.encrypt_overhead();
-        config.udp_buffer_size.saturating_sub(overhead)
     }
 
     fn intern_message(&mut self, message: &[u8], limit: u32) -> Result<u32, Error> {

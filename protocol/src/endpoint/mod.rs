@@ -1,20 +1,20 @@
 //! [`Memberlist`] and [`Serf`] nodes for real networks, and the types that they use.
 //!
-//! A node performs no I/O and never reads the clock. The application owns one UDP socket and one
-//! TCP listener on the node's address, and runs this loop:
-//!
-//! 1. Pass on what happened: `handle_packet`, `accept`, `handle_data`, `handle_closed` or
-//!    `handle_timeout`.
-//! 2. Call `poll_transmit` until it returns `None`, and perform each [`Transmit`].
-//! 3. Call `poll_event` until it returns `None`.
-//! 4. Wait for the sockets, but no longer than until `poll_timeout`.
-//!
-//! Steps 2 and 3 also follow calls such as `join`. Transmits and events accumulate until they are
-//! polled. All other memory is bounded by the [`Options`], whatever peers send.
+//! This is the documented API. The README describes how an application drives a node.
 
 /// Defines the methods that both node types have.
 macro_rules! common_methods {
     ($event:ty) => {
+        /// Returns this node's name.
+        pub fn name(&self) -> &str {
+            self.0.store.world.interner.name(self.0.me.0)
+        }
+
+        /// Returns the address at which other members reach this node.
+        pub fn address(&self) -> SocketAddr {
+            self.0.store.addresses[self.0.me.1.0]
+        }
+
         /// Handles a UDP packet from `from`.
         ///
         /// # Errors
@@ -88,17 +88,23 @@ macro_rules! common_methods {
             keyring.into_iter().flat_map(|ring| ring.installed().cloned()).collect()
         }
 
-        /// Replaces this node's keys. The first key encrypts, and all keys decrypt.
+        /// Replaces this node's keys. The first key encrypts, and all keys decrypt. An empty list
+        /// turns encryption off.
         ///
         /// # Errors
         ///
-        /// Fails if there are more than 32 keys. An empty list turns encryption off.
+        /// Fails if there are more than 32 keys.
         pub fn set_keys(&mut self, keys: &[Key]) -> Result<(), Error> {
-            super::node::install_keys(&mut self.0.codec, &mut self.0.config, keys)
+            if keys.len() > super::MAX_KEYS {
+                return Err(Error::TooManyKeys);
+            }
+            super::node::install_keys(&mut self.0.codec, &mut self.0.config, keys);
+            Ok(())
         }
     };
 }
 
+mod config;
 mod connections;
 mod memberlist;
 mod node;
@@ -107,58 +113,20 @@ mod store;
 
 use std::{fmt, net::SocketAddr};
 
-use crate::{config::Config, wire::Malformed};
-
-#[doc(inline)]
 pub use crate::{
     belief::Status as MemberState,
-    serf::{Config as SerfConfig, Status as SerfStatus, event::MemberEvent},
-    wire::seal::aes::{InvalidKeyLength, Key},
+    serf::{Status as SerfStatus, event::MemberEvent},
+    wire::{
+        Malformed,
+        seal::aes::{Key, KeyError},
+    },
 };
+pub use config::{Config, ConfigError};
 pub use memberlist::{Member, Memberlist, MemberlistEvent};
 pub use serf::{Query, QueryId, QueryOptions, Serf, SerfEvent, SerfMember, Tags};
 
-/// The settings that both node types have.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Options {
-    /// The node's name, which must be unique in the cluster. 1 to 512 bytes.
-    pub name: String,
-    /// The address at which other members reach the node, over both UDP and TCP.
-    pub address: SocketAddr,
-    /// memberlist's settings. Defaults to [`Config::lan`]. The node ignores `encryption`, `label`,
-    /// `quirks` and `processors`, which are for simulations.
-    pub config: Config,
-    /// The cluster label, up to 255 bytes. Defaults to none.
-    pub label: String,
-    /// The encryption keys. The first key encrypts, and all keys decrypt. Defaults to none.
-    pub keys: Vec<Key>,
-    /// The maximum number of names to track, including members that recently failed or left. The
-    /// node ignores messages about further names. Defaults to 100,000.
-    pub max_members: u32,
-    /// Serf: the maximum number of failed members to remember, and of left members. Beyond it, the
-    /// oldest are reaped before their timeout. Defaults to 10,000.
-    pub max_departed: u32,
-    /// The seed for the choice of peers, for reproducible tests. Defaults to a random seed.
-    /// Encryption nonces are always random.
-    pub seed: Option<u64>,
-}
-
-impl Options {
-    /// Returns the default options for a node with this name and address.
-    pub fn new(name: impl Into<String>, address: SocketAddr) -> Self {
-        Self {
-            name: name.into(),
-            address,
-            config: Config::lan(),
-            label: String::new(),
-            keys: Vec::new(),
-            max_members: 100_000,
-            max_departed: 10_000,
-            seed: None,
-        }
-    }
-}
+/// The maximum number of keys in a keyring. The other key numbers are for received keys.
+const MAX_KEYS: usize = crate::codec::MAX_KEYS / 2;
 
 /// Identifies a TCP connection. A node never reuses an ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -166,8 +134,8 @@ pub struct ConnectionId(u64);
 
 /// A network operation for the application to perform.
 ///
-/// A TCP connection carries one request and at most one reply. The node enforces `tcp_timeout`
-/// until it emits `Reply` or `Close`.
+/// A TCP connection carries one request and at most one reply. The node enforces
+/// [`Config::tcp_timeout`] until it emits `Reply` or `Close`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Transmit {
     /// Send a UDP packet from the node's address.
@@ -205,8 +173,6 @@ pub enum Transmit {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {
-    /// An option or argument is invalid, for this reason.
-    Invalid(&'static str),
     /// Metadata, tags or a message exceed a size limit.
     TooLarge {
         /// The encoded size in bytes.
@@ -214,6 +180,14 @@ pub enum Error {
         /// The limit in bytes.
         limit: usize,
     },
+    /// A keyring has more than 32 keys.
+    TooManyKeys,
+    /// The node cannot join a cluster, because it has begun to leave.
+    Leaving,
+    /// No member has the given name.
+    UnknownMember,
+    /// A query's name starts with `_serf_`, which is reserved for Serf's own queries.
+    ReservedName,
     /// A query's deadline passed before the response.
     Expired,
     /// A peer sent something unreadable, or used a different label or key.
@@ -232,8 +206,11 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Invalid(reason) => f.write_str(reason),
             Self::TooLarge { len, limit } => write!(f, "{len} bytes exceed the limit of {limit}"),
+            Self::TooManyKeys => write!(f, "a keyring must have at most {MAX_KEYS} keys"),
+            Self::Leaving => f.write_str("a node cannot join after it has begun to leave"),
+            Self::UnknownMember => f.write_str("no member has this name"),
+            Self::ReservedName => f.write_str("names that start with `_serf_` are reserved"),
             Self::Expired => f.write_str("the query's deadline has passed"),
             Self::Malformed(malformed) => write!(f, "unreadable message: {malformed}"),
             Self::Remote(text) => write!(f, "remote error: {}", text.escape_debug()),

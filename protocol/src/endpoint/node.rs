@@ -3,19 +3,20 @@
 
 use std::{
     collections::VecDeque,
+    fmt,
     net::SocketAddr,
     time::{Duration, Instant},
 };
 
 use super::{
-    Error, Key, Options, Transmit,
+    Config, ConfigError, Error, Key, Transmit,
     connections::Connections,
     store::{Effect, Effects, Store},
 };
 use crate::{
     belief::{AddressId, AttributesId, MemberId},
-    codec::{self, Codec, Directory as _, LocalNode, MAX_KEYS, MAX_NAME_BYTES},
-    config::{Config, Encryption, Label},
+    codec::{Codec, Directory as _, LocalNode},
+    config::{self, Encryption},
     intern::LiveIds,
     message::Packet,
     rng::RngKeys,
@@ -23,6 +24,7 @@ use crate::{
     swim::{Env, Identity, Input, Node, ProcessStart},
     time::{NEVER, Nanos, Time},
     view::PlainView,
+    wire::{len::alive_len, seal::aes::random_bytes},
 };
 
 /// The minimum input between two garbage collections, in bytes.
@@ -31,6 +33,9 @@ const MIN_COLLECTION_INTERVAL: usize = 1 << 18;
 const UNIT_OF_WORK: usize = 64;
 /// The minimum number of entries that each queue and buffer may hold.
 const MIN_QUEUE_LIMIT: u32 = 4096;
+
+/// The bytes that a packet needs around a broadcast, besides the label and encryption.
+const PACKET_OVERHEAD: u32 = 5;
 
 /// How a new node starts, as in memberlist.
 pub(super) const START: ProcessStart = ProcessStart { incarnation: 1, ticker_age: 0 };
@@ -63,12 +68,11 @@ pub(super) trait Layer: Sized {
 }
 
 /// A node with its tables and its pending output.
-#[derive(Debug)]
 pub(super) struct Endpoint<L: Layer> {
     pub node: Node,
     pub layer: L,
     /// The settings, with compression turned off so that the state machine does not estimate it.
-    pub config: Config,
+    pub config: config::Config,
     pub serf: Option<serf::Config>,
     pub store: Store,
     pub codec: Codec,
@@ -83,6 +87,16 @@ pub(super) struct Endpoint<L: Layer> {
     started: Instant,
     /// The number of names after the last garbage collection.
     live_names: usize,
+}
+
+/// Omits the tables, which hold keys and payloads.
+impl<L: Layer> fmt::Debug for Endpoint<L> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node")
+            .field("name", &self.store.name(self.me.0))
+            .field("address", &self.store.addresses[self.me.1.0])
+            .finish_non_exhaustive()
+    }
 }
 
 /// Borrows the description of the local node without borrowing the codec or the store.
@@ -101,39 +115,23 @@ pub(super) use local_node;
 
 impl<L: Layer> Endpoint<L> {
     /// Creates an endpoint whose node the caller has yet to create, and the node's identity.
+    /// The second argument is the result of validating `settings`.
     pub fn new(
-        options: Options,
-        serf: Option<serf::Config>,
+        settings: &Config,
+        (mut config, serf): (config::Config, Option<serf::Config>),
         layer: L,
         meta: Vec<u8>,
         now: Instant,
-    ) -> Result<(Self, Identity), Error> {
-        let Options { name, address, mut config, label, keys, max_members, seed, .. } = options;
-        let is_reachable = !address.ip().is_unspecified() && address.port() > 0;
-        for (is_valid, reason) in [
-            ((1..=MAX_NAME_BYTES).contains(&name.len()), "the name must have 1 to 512 bytes"),
-            (is_reachable, "the address must have a specific IP address and port"),
-            (label.len() <= 255, "the label must have at most 255 bytes"),
-            (config.udp_buffer_size <= 65_000, "`udp_buffer_size` must be at most 65,000"),
-        ] {
-            is_valid.then_some(()).ok_or(Error::Invalid(reason))?;
-        }
-        Error::check_len(meta.len(), META_MAX_SIZE)?;
-        let compress = config.enable_compression;
-        config.enable_compression = false;
-        config.label = Label { id: 0, len: label.len() as u8 };
-        config.encryption = None;
-        config.quirks.queue_id_reset = false;
-        config.quirks.prune_freeze = false;
-        config.quirks.dead_config = false;
-        let mut codec = Codec::new(Vec::new(), vec![label]);
-        codec.max_members = max_members;
-        install_keys(&mut codec, &mut config, &keys)?;
-        let seed = seed.unwrap_or_else(|| u64::from_le_bytes(codec::random_bytes()));
-        let mut store = Store::new(RngKeys::new(seed), max_members);
-        let member =
-            store.member(&name).ok_or(Error::Invalid("`max_members` must be at least 1"))?;
-        let address = store.intern_address(address);
+    ) -> Result<(Self, Identity), ConfigError> {
+        let compress = std::mem::take(&mut config.enable_compression);
+        let mut codec = Codec::new(Vec::new(), vec![settings.label.clone()]);
+        codec.max_members = settings.max_members;
+        install_keys(&mut codec, &mut config, &settings.keys);
+        check_sizes(&config, serf.as_ref(), &settings.name, &meta)?;
+        let seed = settings.seed.unwrap_or_else(|| u64::from_le_bytes(random_bytes()));
+        let mut store = Store::new(RngKeys::new(seed), settings.max_members);
+        let member = store.member(&settings.name).expect("`max_members` is at least 1");
+        let address = store.intern_address(settings.address);
         let local = LocalNode { config: &config, serf: serf.as_ref(), member, address, compress };
         let attributes = codec.own_attributes(&mut store.world.interner, local, meta);
         let endpoint = Self {
@@ -167,7 +165,9 @@ impl<L: Layer> Endpoint<L> {
 
     /// Interns the attributes with which the node announces new metadata.
     pub fn own_attributes(&mut self, meta: Vec<u8>) -> Result<AttributesId, Error> {
-        Error::check_len(meta.len(), META_MAX_SIZE)?;
+        let name = self.store.world.interner.name(self.me.0);
+        let fits = |&len: &usize| announcement_len(name, len) <= packet_limit(&self.config);
+        Error::check_len(meta.len(), (0..=META_MAX_SIZE).rfind(fits).unwrap_or(0))?;
         self.codec.decoded_bytes += meta.len();
         Ok(self.codec.own_attributes(&mut self.store.world.interner, local_node!(self), meta))
     }
@@ -249,6 +249,7 @@ impl<L: Layer> Endpoint<L> {
 
     pub fn handle_timeout(&mut self, now: Instant) {
         self.set_time(now);
+        self.node.skip_missed_probe_ticks(&self.config, self.now);
         while self.next_wake() <= self.now {
             self.input(Input::Wake);
             self.flush();
@@ -267,20 +268,52 @@ impl<L: Layer> Endpoint<L> {
     }
 }
 
-/// Converts a duration to nanoseconds, limited to about 100 years so that deadlines cannot overflow.
-pub(super) fn nanos(duration: Duration) -> Nanos {
+/// Converts a duration to nanoseconds, limited to about 70 years so that deadlines cannot overflow.
+fn nanos(duration: Duration) -> Nanos {
     duration.as_nanos().min(1 << 61) as Nanos
 }
 
-/// Replaces the keys in `config`.
-pub(super) fn install_keys(
-    codec: &mut Codec,
-    config: &mut Config,
-    keys: &[Key],
-) -> Result<(), Error> {
-    if keys.len() > MAX_KEYS / 2 {
-        return Err(Error::Invalid("a keyring must have at most 32 keys"));
+/// Converts a timeout that the caller chose. The state machine would treat 0 as no timeout.
+pub(super) fn timeout_nanos(timeout: Duration) -> Nanos {
+    nanos(timeout).max(1)
+}
+
+/// Returns the length of the longest broadcast that fits in a packet, in bytes.
+pub(super) fn packet_limit(config: &config::Config) -> u32 {
+    config.udp_buffer_size - PACKET_OVERHEAD - config.label_overhead() - config.encrypt_overhead()
+}
+
+/// Returns the maximum length of a node's alive message, in bytes.
+fn announcement_len(name: &str, meta_len: usize) -> u32 {
+    alive_len(u32::MAX, 16, meta_len as u32, name.len() as u32)
+}
+
+/// Checks that the node's own broadcasts fit in a packet. Larger ones would stay queued forever.
+fn check_sizes(
+    config: &config::Config,
+    serf: Option<&serf::Config>,
+    name: &str,
+    meta: &[u8],
+) -> Result<(), ConfigError> {
+    let meta_setting = if serf.is_some() { "tags" } else { "meta" };
+    ConfigError::check_len(meta_setting, meta.len(), 0, META_MAX_SIZE)?;
+    for (len, cause) in [
+        (announcement_len(name, meta.len()), &*format!("`name` or `{meta_setting}`")),
+        (serf.map_or(0, |serf| serf.query_size_limit), "`query_size_limit`"),
+        (serf.map_or(0, |serf| serf.user_event_size_limit), "`user_event_size_limit`"),
+    ] {
+        if let Some(excess @ 1..) = len.checked_sub(packet_limit(config)) {
+            let size = config.udp_buffer_size;
+            let problem =
+                format!("found {size}; use at least {}, or reduce {cause}", size + excess);
+            return Err(ConfigError::new("udp_buffer_size", problem));
+        }
     }
+    Ok(())
+}
+
+/// Replaces the keys in `config` with at most [`MAX_KEYS`](super::MAX_KEYS) keys.
+pub(super) fn install_keys(codec: &mut Codec, config: &mut config::Config, keys: &[Key]) {
     let version = u8::from(config.protocol_version > 1);
     config.encryption = None;
     for key in keys {
@@ -288,5 +321,4 @@ pub(super) fn install_keys(
         config.encryption.get_or_insert(Encryption { version, primary, keys: 0 }).keys |=
             1 << primary;
     }
-    Ok(())
 }

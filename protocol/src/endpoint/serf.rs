@@ -7,8 +7,8 @@ use std::{
 };
 
 use super::{
-    ConnectionId, Error, Key, MemberEvent, Options, SerfConfig, SerfStatus, Transmit,
-    node::{CallEnv, Endpoint, Layer, START, nanos},
+    Config, ConfigError, ConnectionId, Error, Key, MemberEvent, SerfStatus, Transmit,
+    node::{CallEnv, Endpoint, Layer, START, timeout_nanos},
     store::{Effect, Effects},
 };
 use crate::{
@@ -19,6 +19,7 @@ use crate::{
         self, Agent, Event, ReceivedQuery, SavedSnapshot, SerfOutbox as _,
         event::Receipt,
         filter::Filter,
+        members::Record,
         payloads::{Answer, MessageBody, MessageBodyId, QueryParam, Response},
     },
     swim::{Input, Node},
@@ -52,7 +53,8 @@ pub struct QueryId(u64, u32);
 pub struct QueryOptions {
     /// If not empty, only members with these names receive the query.
     pub nodes: Vec<String>,
-    /// Only members whose tags match all of these regular expressions receive the query.
+    /// Only members whose tags match all of these regular expressions receive the query. An invalid
+    /// expression matches no member.
     pub tags: Tags,
     /// Whether members acknowledge the query.
     pub request_ack: bool,
@@ -121,7 +123,7 @@ pub enum SerfEvent {
     },
     /// [`Serf::leave`] has finished, and the node can be dropped.
     LeaveFinished {
-        /// Whether the leave was gossiped before `broadcast_timeout`.
+        /// Whether the leave was gossiped before [`Config::broadcast_timeout`].
         in_time: bool,
     },
     /// A cluster-wide key operation, such as `serf keys -install`, changed [`Serf::keys`].
@@ -132,20 +134,20 @@ pub enum SerfEvent {
 
 /// A node in a cluster of HashiCorp's [Serf](https://github.com/hashicorp/serf).
 ///
-/// See the [module documentation](super) for how to drive it, and `examples/agent.rs` for a complete
-/// agent. The node does not coalesce events or keep a snapshot.
+/// The [crate documentation](crate) describes how to drive a node, and `examples/agent.rs` is a
+/// complete agent. Names in parentheses are those of the Go API.
 ///
 /// ```
 /// use std::time::Instant;
-/// use wavetank_protocol::{Serf, endpoint::{Options, SerfConfig, SerfEvent, Tags}};
+/// use wavetank_protocol::{Config, Serf, SerfEvent};
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let now = Instant::now();
-/// let options = Options::new("web-1", "127.0.0.1:7946".parse()?);
-/// let tags = Tags::from([("role".into(), "web".into())]);
-/// let mut serf = Serf::new(options, SerfConfig::library(), &tags, now)?;
+/// let mut config = Config::lan("web-1", "127.0.0.1:7946".parse()?);
+/// config.tags.insert("role".into(), "web".into());
+/// let mut serf = Serf::new(config, now)?;
 ///
-/// serf.user_event(now, "deploy", b"v2", false)?;
+/// serf.user_event(now, "deploy", b"v2")?;
 /// let events: Vec<SerfEvent> = std::iter::from_fn(|| serf.poll_event()).collect();
 /// assert!(matches!(&events[..], [SerfEvent::Member(..), SerfEvent::User { .. }]));
 /// # Ok(())
@@ -154,10 +156,9 @@ pub enum SerfEvent {
 #[derive(Debug)]
 pub struct Serf(Box<Endpoint<SerfLayer>>);
 
-#[derive(Debug)]
 struct SerfLayer {
     serf: serf::Serf,
-    config: SerfConfig,
+    config: serf::Config,
     max_departed: u32,
     /// The application's queries that have not finished.
     queries: BTreeSet<QueryId>,
@@ -166,37 +167,31 @@ struct SerfLayer {
 type SerfAgent<'a, 'v> = Agent<'a, PlainView<'v>, Effects>;
 
 impl Serf {
-    /// Creates a node that knows only itself (`Create`). The coalescing periods, `snapshot` and
-    /// `handler_time` in `config` are ignored.
+    /// Creates a node that knows only itself (`Create`).
     ///
     /// # Errors
     ///
-    /// Fails if an option is invalid or the encoded tags are longer than 512 bytes.
-    pub fn new(
-        options: Options,
-        config: SerfConfig,
-        tags: &Tags,
-        now: Instant,
-    ) -> Result<Self, Error> {
-        if !(4..=5).contains(&config.serf_protocol_version) {
-            return Err(Error::Invalid("`serf_protocol_version` must be 4 or 5"));
+    /// Fails if a setting is invalid.
+    pub fn new(mut config: Config, now: Instant) -> Result<Self, ConfigError> {
+        if !config.meta.is_empty() {
+            let problem = "Serf stores its tags in the metadata; use `tags` instead";
+            return Err(ConfigError::new("meta", problem));
         }
-        let config = SerfConfig {
-            coalesce_period: 0,
-            user_coalesce_period: 0,
-            snapshot: false,
-            handler_time: 0,
-            ..config
+        let (memberlist, serf) = config.validate()?;
+        let layer = SerfLayer {
+            serf: serf::Serf::default(),
+            config: serf,
+            max_departed: config.max_departed,
+            queries: BTreeSet::new(),
         };
-        let (serf, max_departed) = (serf::Serf::default(), options.max_departed);
-        let layer = SerfLayer { serf, config, max_departed, queries: BTreeSet::new() };
-        let tags = Vec::from_iter(tags.clone());
+        let tags = Vec::from_iter(std::mem::take(&mut config.tags));
+        let meta = serf::tags::encode(&tags);
         let (mut endpoint, identity) =
-            Endpoint::new(options, Some(config), layer, serf::tags::encode(&tags), now)?;
+            Endpoint::new(&config, (memberlist, Some(serf)), layer, meta, now)?;
         endpoint.register_tags(identity.attributes, tags);
         endpoint.call(|node, layer, env| {
             (*node, layer.serf) =
-                serf::Serf::create(env, &config, identity, START, SavedSnapshot::default());
+                serf::Serf::create(env, &serf, identity, START, SavedSnapshot::default());
         });
         endpoint.finish();
         Ok(Self(Box::new(endpoint)))
@@ -213,6 +208,12 @@ impl Serf {
         })
     }
 
+    /// Returns the member with this name, unless it has been reaped.
+    pub fn member(&self, name: &str) -> Option<SerfMember> {
+        let (member, record) = self.record(name)?;
+        Some(self.0.member(member, record.attributes, record.status))
+    }
+
     /// Joins a cluster by syncing with each address in turn (`Join`). Replaces an unfinished join.
     /// Ends with [`SerfEvent::JoinFinished`].
     ///
@@ -221,7 +222,7 @@ impl Serf {
     /// Fails if the node has begun to leave.
     pub fn join(&mut self, now: Instant, addresses: &[SocketAddr]) -> Result<(), Error> {
         if self.0.layer.serf.state() != serf::SerfState::Alive {
-            return Err(Error::Invalid("a node cannot join after it has left"));
+            return Err(Error::Leaving);
         }
         let ids: Vec<_> = addresses.iter().map(|&to| self.0.store.intern_address(to)).collect();
         self.call(now, |agent| agent.join(&ids))
@@ -233,24 +234,31 @@ impl Serf {
         let _ = self.call(now, |agent| agent.leave(0));
     }
 
-    /// Marks a failed member as left on all nodes (`RemoveFailedNode`). With `prune`, they also
-    /// reap it.
+    /// Marks a failed member as left on all nodes (`RemoveFailedNode`).
     ///
     /// # Errors
     ///
     /// Fails if the node does not know the name.
-    pub fn force_leave(&mut self, now: Instant, name: &str, prune: bool) -> Result<(), Error> {
-        let store = &self.0.store;
-        let member = store.names.get(name).filter(|&&id| store.out.serf_members.get(id).is_some());
-        let member = *member.ok_or(Error::Invalid("no member has this name"))?;
-        self.call(now, |agent| agent.force_leave(member, prune))
+    pub fn force_leave(&mut self, now: Instant, name: &str) -> Result<(), Error> {
+        let (member, _) = self.record(name).ok_or(Error::UnknownMember)?;
+        self.call(now, |agent| agent.force_leave(member, false))
+    }
+
+    /// Like [`Self::force_leave`], but all nodes also reap the member (`RemoveFailedNodePrune`).
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node does not know the name.
+    pub fn force_leave_and_prune(&mut self, now: Instant, name: &str) -> Result<(), Error> {
+        let (member, _) = self.record(name).ok_or(Error::UnknownMember)?;
+        self.call(now, |agent| agent.force_leave(member, true))
     }
 
     /// Replaces this node's tags (`SetTags`).
     ///
     /// # Errors
     ///
-    /// Fails if the encoded tags are longer than 512 bytes.
+    /// Fails if the encoded tags are longer than 512 bytes or do not fit in a packet.
     pub fn set_tags(&mut self, now: Instant, tags: &Tags) -> Result<(), Error> {
         let tags = Vec::from_iter(tags.clone());
         let attributes = self.0.own_attributes(serf::tags::encode(&tags))?;
@@ -258,21 +266,30 @@ impl Serf {
         self.call(now, |agent| agent.set_tags(attributes))
     }
 
-    /// Sends a user event to all members (`UserEvent`). With `coalesce`, Serf agents may drop it in
-    /// favor of a later event with the same name.
+    /// Sends a user event to all members (`UserEvent`).
     ///
     /// # Errors
     ///
-    /// Fails if the event exceeds `user_event_size_limit`.
-    pub fn user_event(
+    /// Fails if the event exceeds [`Config::user_event_size_limit`].
+    pub fn user_event(&mut self, now: Instant, name: &str, payload: &[u8]) -> Result<(), Error> {
+        let body = self.0.intern_body(name, payload);
+        self.call(now, |agent| _ = agent.user_event(body, false))
+    }
+
+    /// Like [`Self::user_event`], but Go agents may drop the event in favor of a later one with the
+    /// same name.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the event exceeds [`Config::user_event_size_limit`].
+    pub fn coalescing_user_event(
         &mut self,
         now: Instant,
         name: &str,
         payload: &[u8],
-        coalesce: bool,
     ) -> Result<(), Error> {
         let body = self.0.intern_body(name, payload);
-        self.call(now, |agent| _ = agent.user_event(body, coalesce))
+        self.call(now, |agent| _ = agent.user_event(body, true))
     }
 
     /// Sends a query (`Query`). Its acks and responses arrive as events, followed by
@@ -280,7 +297,8 @@ impl Serf {
     ///
     /// # Errors
     ///
-    /// Fails if the query exceeds `query_size_limit`, or if its name starts with `_serf_`.
+    /// Fails if the query exceeds [`Config::query_size_limit`], or if its name starts with
+    /// `_serf_`.
     pub fn query(
         &mut self,
         now: Instant,
@@ -289,7 +307,7 @@ impl Serf {
         options: &QueryOptions,
     ) -> Result<QueryId, Error> {
         if name.starts_with("_serf_") {
-            return Err(Error::Invalid("names that start with `_serf_` are reserved"));
+            return Err(Error::ReservedName);
         }
         let nodes = (!options.nodes.is_empty()).then(|| Filter::Nodes(options.nodes.clone()));
         let tags = options.tags.iter().map(|(tag, expression)| Filter::tag(tag, expression));
@@ -298,7 +316,7 @@ impl Serf {
             filters: nodes.into_iter().chain(tags).collect(),
             ack: options.request_ack,
             relay_factor: options.relay_factor,
-            timeout: options.timeout.map_or(0, nanos),
+            timeout: options.timeout.map_or(0, timeout_nanos),
             answer: None,
             internal: None,
         };
@@ -313,7 +331,8 @@ impl Serf {
     ///
     /// # Errors
     ///
-    /// Fails if the response exceeds `query_response_size_limit` or the deadline has passed.
+    /// Fails if the response exceeds [`Config::query_response_size_limit`] or the deadline has
+    /// passed.
     pub fn respond(&mut self, now: Instant, query: Query, payload: &[u8]) -> Result<(), Error> {
         let Query { name, source, deadline, id: QueryId(ltime, id), address, relay_factor, .. } =
             query;
@@ -340,6 +359,12 @@ impl Serf {
             deadline: crate::NEVER,
         };
         self.call(now, |agent| _ = agent.respond(&query))
+    }
+
+    fn record(&self, name: &str) -> Option<(MemberId, Record)> {
+        let store = &self.0.store;
+        let member = *store.names.get(name)?;
+        Some((member, store.world.delegates.records.get(store.out.serf_members.get(member)?)))
     }
 
     /// Makes an application call. Fails if Serf refuses to send something because of its size.

@@ -72,9 +72,6 @@ pub struct Config {
 }
 
 impl Config {
-    /// Maximum `UserEventSizeLimit` in bytes (`serf/serf.go: UserEventSizeLimit`).
-    pub const MAX_USER_EVENT_SIZE: u32 = 9 * 1024;
-
     /// Returns the library's defaults (`serf.DefaultConfig`).
     pub const fn library() -> Self {
         Self {

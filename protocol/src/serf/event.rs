@@ -17,15 +17,15 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum MemberEvent {
-    /// `member-join`.
+    /// The member joined or came back (`member-join`).
     Join = 0,
-    /// `member-leave`.
+    /// The member left gracefully (`member-leave`).
     Leave = 1,
-    /// `member-failed`.
+    /// The member was declared dead (`member-failed`).
     Failed = 2,
-    /// `member-update`.
+    /// The member's tags changed (`member-update`).
     Update = 3,
-    /// `member-reap`.
+    /// The member was removed from the member list (`member-reap`).
     Reap = 4,
 }
 

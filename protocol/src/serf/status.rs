@@ -1,11 +1,11 @@
 //! Member statuses in Serf's member table (`serf/serf.go: MemberStatus`). The discriminants are the
 //! wire values.
 
-/// The status of a member.
+/// A member's status in a Serf node's view.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Status {
-    /// Unknown: there is no record.
+    /// The member is unknown or has been reaped.
     #[default]
     None = 0,
     /// The member is alive.

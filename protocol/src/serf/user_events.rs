@@ -2,7 +2,7 @@
 //! (`serf/serf.go: UserEvent, handleUserEvent`; serf 4).
 
 use super::{
-    Agent, Config, Event, SerfOutbox,
+    Agent, Event, SerfOutbox,
     event::QueueName,
     lamport::LTime,
     payloads::{MessageBodyId, SerfMessage},
@@ -10,6 +10,7 @@ use super::{
     sizes,
 };
 use crate::{
+    bounds::MAX_USER_EVENT_BYTES,
     queue::Notify,
     swim::{Includes, Via},
     view::View,
@@ -22,7 +23,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     /// other events of the same name. A node may send user events in any state.
     pub fn user_event(&mut self, body: MessageBodyId, coalesce: bool) -> Option<LTime> {
         let limit = self.config.user_event_size_limit;
-        let limit = limit.min(Config::MAX_USER_EVENT_SIZE);
+        let limit = limit.min(MAX_USER_EVENT_BYTES);
         let (name, payload) = sizes::body_lens(&self.env.world.delegates.part().payloads, body);
         let ltime = self.serf.clocks.event.time();
         let encoded = self.message_len(SerfMessage::Event { ltime, body, coalesce });

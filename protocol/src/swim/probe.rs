@@ -177,6 +177,13 @@ impl Node {
         }
     }
 
+    /// Drops all probe ticks that are due except the last, as a Go ticker does after the process was
+    /// suspended.
+    pub fn skip_missed_probe_ticks(&mut self, config: &Config, now: Time) {
+        let late = now.saturating_since(self.next_probe_tick);
+        self.next_probe_tick += late - late.checked_rem(config.probe_interval).unwrap_or(late);
+    }
+
     /// Probes the next alive or suspect member in the list (`state.go: probe`). The search is
     /// limited to one step per member, and wrapping the cursor counts as a step, so a tick in a
     /// tiny cluster may find no target (memberlist S5).

@@ -1,7 +1,9 @@
 //! Reads `config` maps: optional keys, named after [`Config`] fields, that override a base config.
 
 use wavetank_applications::Config;
-use wavetank_protocol::{Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks};
+use wavetank_protocol::{
+    Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks, bounds::MAX_LABEL_BYTES,
+};
 
 use crate::{
     config_keys::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer},
@@ -11,9 +13,6 @@ use crate::{
     resolved::ResolvedValue,
     yaml::NodeKind,
 };
-
-/// Maximum cluster label length in bytes (`label.go: LabelMaxSize`).
-const MAX_LABEL_BYTES: usize = 255;
 
 /// One changed setting.
 type Change = Box<dyn Fn(&mut Config)>;

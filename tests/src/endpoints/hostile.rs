@@ -5,8 +5,7 @@ use std::{borrow::Cow, net::SocketAddr, sync::LazyLock};
 
 use wavetank_applications::Config;
 use wavetank_protocol::{
-    Encryption,
-    endpoint::Key,
+    Encryption, Key,
     rng::{CounterRng, Rng as _, RngKeys},
     serf::wire as serf,
     wire::{

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use wavetank_protocol::endpoint::{ConnectionId, Error, Options, Transmit};
+use wavetank_protocol::{Config, ConnectionId, Error, Transmit};
 
 use super::Node;
 
@@ -19,11 +19,11 @@ pub fn address(index: usize) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, 1], FIRST_PORT + index as u16))
 }
 
-/// Returns the options of the node with this index, whose name is `nINDEX`.
-pub fn options(index: usize) -> Options {
-    let mut options = Options::new(format!("n{index}"), address(index));
-    options.seed = Some(index as u64);
-    options
+/// Returns the settings of the node with this index, whose name is `nINDEX`.
+pub fn config(index: usize) -> Config {
+    let mut config = Config::lan(format!("n{index}"), address(index));
+    config.seed = Some(index as u64);
+    config
 }
 
 /// Nodes at the addresses that [`address`] returns.
@@ -58,11 +58,16 @@ impl<N: Node> Network<N> {
     pub fn run(&mut self, seconds: u64) {
         let end = self.now + Duration::from_secs(seconds);
         while self.now < end {
-            while (0..self.nodes.len()).filter(|&index| self.flush(index)).count() > 0 {}
-            let deadlines = self.nodes.iter().flatten().filter_map(N::poll_timeout);
-            self.now = deadlines.fold(end, Instant::min);
-            self.nodes.iter_mut().flatten().for_each(|node| node.handle_timeout(self.now));
+            self.step(end);
         }
+    }
+
+    /// Delivers all traffic, then handles the next timer, or waits until `end` if that is earlier.
+    pub fn step(&mut self, end: Instant) {
+        while (0..self.nodes.len()).filter(|&index| self.flush(index)).count() > 0 {}
+        let deadlines = self.nodes.iter().flatten().filter_map(N::poll_timeout);
+        self.now = deadlines.fold(end, Instant::min);
+        self.nodes.iter_mut().flatten().for_each(|node| node.handle_timeout(self.now));
     }
 
     /// Performs a node's transmits, and returns whether there were any.

@@ -8,8 +8,7 @@ pub mod sockets;
 use std::{net::SocketAddr, time::Instant};
 
 use wavetank_protocol::{
-    Memberlist, Serf,
-    endpoint::{ConnectionId, Error, MemberlistEvent, SerfEvent, Transmit},
+    ConnectionId, Error, Memberlist, MemberlistEvent, Serf, SerfEvent, Transmit,
 };
 
 /// The methods that both node types have.

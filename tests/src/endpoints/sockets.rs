@@ -7,7 +7,7 @@ use std::{
     time::Instant,
 };
 
-use wavetank_protocol::endpoint::{ConnectionId, Error, Transmit};
+use wavetank_protocol::{ConnectionId, Error, Transmit};
 
 use super::Node;
 

@@ -3,25 +3,22 @@
 use std::time::{Duration, Instant};
 
 use wavetank_protocol::{
-    Memberlist, Serf,
-    endpoint::{
-        Error, Key, MemberState, MemberlistEvent, Options, QueryOptions, SerfConfig, SerfEvent,
-        SerfStatus, Tags, Transmit,
-    },
-    wire::Malformed,
+    Config, Error, Key, Malformed, MemberState, Memberlist, MemberlistEvent, QueryOptions, Serf,
+    SerfEvent, SerfStatus, Tags, Transmit,
 };
-use wavetank_tests::endpoints::memory::{Network, address, options};
+use wavetank_tests::endpoints::memory::{Network, address, config};
 
 fn key(byte: u8) -> Key {
     Key::new(&[byte; 32]).unwrap()
 }
 
-/// Returns nodes that have tried to join node 0, after `change` has adjusted their options.
-fn memberlists(count: usize, change: impl Fn(usize, &mut Options)) -> Network<Memberlist> {
+/// Returns nodes that have tried to join node 0, after `change` has adjusted their settings.
+fn memberlists(count: usize, change: impl Fn(usize, &mut Config)) -> Network<Memberlist> {
     let mut network = Network::new(count, |i, now| {
-        let mut options = options(i);
-        change(i, &mut options);
-        Memberlist::new(options, &[i as u8], now).unwrap()
+        let mut config = config(i);
+        config.meta = vec![i as u8];
+        change(i, &mut config);
+        Memberlist::new(config, now).unwrap()
     });
     (1..count).for_each(|i| network.call(i, |node, now| node.join(now, &[address(0)])));
     network.run(40);
@@ -30,8 +27,9 @@ fn memberlists(count: usize, change: impl Fn(usize, &mut Options)) -> Network<Me
 
 fn serfs(count: usize) -> Network<Serf> {
     let mut network = Network::new(count, |i, now| {
-        let tags = Tags::from([("role".into(), ["web", "db"][i % 2].into())]);
-        Serf::new(options(i), SerfConfig::library(), &tags, now).unwrap()
+        let mut config = config(i);
+        config.tags = Tags::from([("role".into(), ["web", "db"][i % 2].into())]);
+        Serf::new(config, now).unwrap()
     });
     (1..count).for_each(|i| network.call(i, |node, now| node.join(now, &[address(0)]).unwrap()));
     network.run(40);
@@ -44,8 +42,8 @@ fn sizes(network: &Network<Memberlist>) -> Vec<usize> {
 
 #[test]
 fn memberlist_nodes_see_updates_leaves_and_failures() {
-    let mut network = memberlists(5, |_, options| {
-        (options.keys, options.label) = (vec![key(1)], "blue".into());
+    let mut network = memberlists(5, |_, config| {
+        (config.keys, config.label) = (vec![key(1)], "blue".into());
     });
     assert_eq!(sizes(&network), [5; 5]);
     network.events[0].clear();
@@ -90,9 +88,9 @@ fn user_messages_and_state_arrive() {
 
 #[test]
 fn a_wrong_key_or_label_keeps_a_node_out() {
-    let network = memberlists(4, |i, options| {
-        options.keys = vec![key(u8::from(i == 1))];
-        options.label = if i == 2 { "other" } else { "blue" }.into();
+    let network = memberlists(4, |i, config| {
+        config.keys = vec![key(u8::from(i == 1))];
+        config.label = if i == 2 { "other" } else { "blue" }.into();
     });
     assert_eq!(sizes(&network), [2, 1, 1, 2]);
     assert!(network.events[1].contains(&MemberlistEvent::JoinFinished { contacted: 0 }));
@@ -103,7 +101,7 @@ fn a_wrong_key_or_label_keeps_a_node_out() {
 
 #[test]
 fn keys_can_be_rotated_one_node_at_a_time() {
-    let mut network = memberlists(3, |_, options| options.keys = vec![key(1)]);
+    let mut network = memberlists(3, |_, config| config.keys = vec![key(1)]);
     for keys in [&[key(1), key(2)][..], &[key(2), key(1)], &[key(2)]] {
         for i in 0..3 {
             network.call(i, |node, _| node.set_keys(keys).unwrap());
@@ -118,7 +116,7 @@ fn keys_can_be_rotated_one_node_at_a_time() {
 fn stalled_connections_block_no_join_and_are_closed() {
     let mut network = memberlists(1, |_, _| {});
     let start = network.now;
-    let mut peer = Memberlist::new(options(1), b"", start).unwrap();
+    let mut peer = Memberlist::new(config(1), start).unwrap();
     peer.join(start, &[address(0)]);
     let Some(Transmit::Request { bytes, .. }) = peer.poll_transmit() else { panic!() };
     network.call(0, |node, now: Instant| {
@@ -146,7 +144,7 @@ fn serf_nodes_exchange_events_and_filtered_queries() {
     let tags = Tags::from([("role".into(), "^db$".into())]);
     let options =
         QueryOptions { tags, request_ack: true, relay_factor: 1, ..QueryOptions::default() };
-    network.call(0, |node, now| node.user_event(now, "deploy", b"v2", false).unwrap());
+    network.call(0, |node, now| node.user_event(now, "deploy", b"v2").unwrap());
     network.call(0, |node, now| node.query(now, "load", b"?", &options).unwrap());
     network.run(1);
     for i in 0..5 {
@@ -182,11 +180,20 @@ fn serf_nodes_see_tags_leaves_failures_and_forced_leaves() {
     network.run(5);
     network.nodes[2..].fill_with(|| None);
     network.run(90);
-    network.call(1, |node, now| node.force_leave(now, "n4", false).unwrap());
+    network.call(1, |node, now| node.force_leave(now, "n4").unwrap());
     network.run(5);
     let mut members = network.call(0, |node, _| node.members().collect::<Vec<_>>());
     members.sort_by_key(|member| member.address);
     let statuses: Vec<SerfStatus> = members.iter().map(|member| member.status).collect();
     let [alive, left, failed] = [SerfStatus::Alive, SerfStatus::Left, SerfStatus::Failed];
     assert_eq!((statuses, &members[1].tags), (vec![alive, alive, left, failed, left], &tags));
+}
+
+#[test]
+fn debug_output_contains_no_key() {
+    let mut config = config(0);
+    config.keys = vec![key(77)];
+    assert!(format!("{config:?}").contains("keys: [Key(AES-256)]"));
+    let node = Serf::new(config, Instant::now()).unwrap();
+    assert_eq!(format!("{node:?}"), r#"Serf(Node { name: "n0", address: 10.0.0.1:7000, .. })"#);
 }

@@ -10,6 +10,7 @@ mod conclusions;
 mod consul;
 mod consul_applications;
 mod determinism;
+mod endpoint_config;
 mod endpoints;
 mod engine;
 mod exactness;

@@ -9,10 +9,7 @@ use std::{
 
 use wavetank::{Format, RenderOptions, Scenario, scenarios::CheckedScenario};
 use wavetank_protocol::{
-    Memberlist, Serf,
-    endpoint::{
-        Key, MemberEvent, MemberlistEvent, Options, QueryOptions, SerfConfig, SerfEvent, Tags,
-    },
+    Config, Key, MemberEvent, Memberlist, MemberlistEvent, QueryOptions, Serf, SerfEvent, Tags,
 };
 use wavetank_serve::{Notice, Server};
 use wavetank_sim_core::outcome::BelievedStatus;
@@ -34,7 +31,7 @@ struct Rig<'p, N: Node> {
     server: Server<'p>,
     agents: Vec<Agent<N>>,
     log: String,
-    template: Options,
+    template: Config,
 }
 
 impl<'p, N: Node> Rig<'p, N> {
@@ -43,19 +40,24 @@ impl<'p, N: Node> Rig<'p, N> {
         let mut options = wavetank_serve::Options::new(listen);
         (options.keys, options.labels) = (keys.to_vec(), checked.labels.clone());
         options.consul_clients = checked.preset.name == "consul-lan";
-        let mut template = Options::new("", listen);
-        template.config = checked.plan.cluster.configs[0].memberlist.clone();
+        let mut template = Config::lan("", listen);
+        let simulated = &checked.plan.cluster.configs[0];
+        template.tcp_timeout = Duration::from_nanos(simulated.tcp_timeout);
+        template.probe_interval = Duration::from_nanos(simulated.probe_interval);
+        template.probe_timeout = Duration::from_nanos(simulated.probe_timeout);
+        template.gossip_interval = Duration::from_nanos(simulated.gossip_interval);
+        template.push_pull_interval = Duration::from_nanos(simulated.push_pull_interval);
         (template.keys, template.label) = (keys.to_vec(), checked.labels.last().unwrap().clone());
         let server = Server::bind(&checked.plan, options).unwrap();
         Self { server, agents: Vec::new(), log: String::new(), template }
     }
 
-    /// Starts an agent. `create` gets its options and the address to join.
-    fn start(&mut self, name: &str, create: impl FnOnce(Options, SocketAddr) -> N) {
-        let (mut options, to) = (self.template.clone(), self.server.address());
+    /// Starts an agent. `create` gets its settings and the address to join.
+    fn start(&mut self, name: &str, create: impl FnOnce(Config, SocketAddr) -> N) {
+        let (mut config, to) = (self.template.clone(), self.server.address());
         self.agents.push(Agent::new(|address| {
-            (options.name, options.address) = (name.to_owned(), address);
-            create(options, to)
+            (config.name, config.address) = (name.to_owned(), address);
+            create(config, to)
         }));
     }
 
@@ -78,14 +80,15 @@ impl<'p, N: Node> Rig<'p, N> {
     }
 }
 
-fn serf(options: Options, to: SocketAddr) -> Serf {
-    let mut node = Serf::new(options, SerfConfig::library(), &Tags::new(), Instant::now()).unwrap();
+fn serf(config: Config, to: SocketAddr) -> Serf {
+    let mut node = Serf::new(config, Instant::now()).unwrap();
     node.join(Instant::now(), &[to]).unwrap();
     node
 }
 
-fn memberlist(options: Options, to: SocketAddr) -> Memberlist {
-    let mut node = Memberlist::new(options, b"meta", Instant::now()).unwrap();
+fn memberlist(mut config: Config, to: SocketAddr) -> Memberlist {
+    config.meta = b"meta".into();
+    let mut node = Memberlist::new(config, Instant::now()).unwrap();
     node.join(Instant::now(), &[to]);
     node
 }
@@ -203,13 +206,13 @@ fn unexpected_agents_are_refused() {
     let mut rig = Rig::new(&checked, &[]);
     rig.start("node-03", memberlist);
     rig.start("stranger", memberlist);
-    rig.start("far", |mut options, to| {
-        options.address = "192.0.2.1:7946".parse().unwrap();
-        memberlist(options, to)
+    rig.start("far", |mut config, to| {
+        config.address = "192.0.2.1:7946".parse().unwrap();
+        memberlist(config, to)
     });
-    rig.start("web", |mut options, to| {
-        options.keys = vec![Key::new(&[1; 16]).unwrap()];
-        memberlist(options, to)
+    rig.start("web", |mut config, to| {
+        config.keys = vec![Key::new(&[1; 16]).unwrap()];
+        memberlist(config, to)
     });
     let failed = MemberlistEvent::JoinFinished { contacted: 0 };
     rig.until(|rig| rig.agents.iter().all(|agent| agent.events.contains(&failed)));
@@ -223,7 +226,7 @@ fn unexpected_agents_are_refused() {
 fn an_agent_that_knows_outsiders_gets_no_member_list() {
     let (_, checked) = scenario("real_agents: 4", "", "");
     let mut rig = Rig::new(&checked, &[]);
-    rig.start("bridge", |options, to| {
+    rig.start("bridge", |config, to| {
         let (now, mut alive) = (Instant::now(), Vec::new());
         let (node, address) = (b"production"[..].into(), Some([192, 0, 2, 1][..].into()));
         wavetank_protocol::wire::Alive {
@@ -235,7 +238,7 @@ fn an_agent_that_knows_outsiders_gets_no_member_list() {
             versions: None,
         }
         .encode(&mut alive);
-        let mut bridge = Memberlist::new(options, b"", now).unwrap();
+        let mut bridge = Memberlist::new(config, now).unwrap();
         bridge.handle_packet(now, to, &alive).unwrap();
         bridge.join(now, &[to]);
         bridge
@@ -253,12 +256,9 @@ fn agents_that_would_refuse_the_cluster_do_not_count_as_joined() {
     ] {
         let (_, checked) = scenario(&format!("preset: {preset}, real_agents: 1"), "", "");
         let mut rig = Rig::new(&checked, &[]);
-        rig.start(name, |options, to| {
-            let tags = Tags::from([("role".into(), role.into()), ("dc".into(), dc.into())]);
-            let mut node =
-                Serf::new(options, SerfConfig::library(), &tags, Instant::now()).unwrap();
-            node.join(Instant::now(), &[to]).unwrap();
-            node
+        rig.start(name, |mut config, to| {
+            config.tags = Tags::from([("role".into(), role.into()), ("dc".into(), dc.into())]);
+            serf(config, to)
         });
         rig.until_logged(reason);
         assert_eq!(rig.server.finish(None).real_agents, Some(Vec::new()));

@@ -9,15 +9,13 @@ use std::{
 
 use wavetank::Scenario;
 use wavetank_protocol::{
-    Memberlist, Serf,
-    endpoint::{Key, MemberEvent, MemberlistEvent, Options, SerfConfig, SerfEvent, Tags, Transmit},
-    serf, wire,
+    Config, Key, MemberEvent, Memberlist, MemberlistEvent, Serf, SerfEvent, Transmit, serf, wire,
 };
 use wavetank_serve::Server;
 use wavetank_tests::endpoints::{
     Node,
     hostile::{Attacker, Target},
-    memory::{address, options},
+    memory::{address, config},
 };
 
 use crate::counting;
@@ -29,30 +27,30 @@ fn inputs() -> usize {
     std::env::var("PEER_INPUTS").map_or(60_000, |n| n.parse().unwrap())
 }
 
-fn memberlist(options: Options, now: Instant) -> Memberlist {
-    Memberlist::new(options, b"", now).unwrap()
+fn memberlist(config: Config, now: Instant) -> Memberlist {
+    Memberlist::new(config, now).unwrap()
 }
 
-fn serf(options: Options, now: Instant) -> Serf {
-    Serf::new(options, SerfConfig::library(), &Tags::new(), now).unwrap()
+fn serf(config: Config, now: Instant) -> Serf {
+    Serf::new(config, now).unwrap()
 }
 
 /// Sends a quarter of the inputs to a node. The node is replaced periodically, because extreme
 /// values can make it ignore later input.
-fn attack<N: Node>(create: fn(Options, Instant) -> N, is_encrypted: bool) {
+fn attack<N: Node>(create: fn(Config, Instant) -> N, is_encrypted: bool) {
     let key = is_encrypted.then(|| Key::new(&[1; 32]).unwrap());
-    let mut options = options(0);
-    (options.keys, options.label) = (Vec::from_iter(key.clone()), "l".repeat(is_encrypted.into()));
+    let mut config = config(0);
+    (config.keys, config.label) = (Vec::from_iter(key.clone()), "l".repeat(is_encrypted.into()));
     // Each reply lists all members, so this also keeps the test fast.
-    options.max_members = 200;
+    config.max_members = 200;
     let members = (0..6).map(|i| (format!("n{i}"), address(i))).collect();
-    let mut attacker = Attacker::new(Target { members, key, label: options.label.clone() }, 1);
+    let mut attacker = Attacker::new(Target { members, key, label: config.label.clone() }, 1);
     let (mut now, before) = (Instant::now(), counting::bytes());
-    let (mut node, mut accepted, mut events) = (create(options.clone(), now), 0, 0);
+    let (mut node, mut accepted, mut events) = (create(config.clone(), now), 0, 0);
     counting::take_peak();
     for i in 0..inputs() / 4 {
         if i % 2000 == 0 && i < inputs() / 8 {
-            node = create(options.clone(), now);
+            node = create(config.clone(), now);
         }
         now += Duration::from_millis(10);
         let result = if attacker.below(4) > 0 {
@@ -142,10 +140,10 @@ fn join_and_leave(number: usize) -> [Vec<u8>; 2] {
 
 /// Joins and removes 20 new members per second, and compares peak memory in the first and last
 /// thirds of the run.
-fn churn<N: Node>(create: fn(Options, Instant) -> N, is_leave: fn(&N::Event) -> bool) {
-    let (mut now, before, mut options) = (Instant::now(), counting::bytes(), options(0));
-    options.max_departed = 1000;
-    let (mut node, mut leaves, mut peaks) = (create(options, now), 0, Vec::new());
+fn churn<N: Node>(create: fn(Config, Instant) -> N, is_leave: fn(&N::Event) -> bool) {
+    let (mut now, before, mut config) = (Instant::now(), counting::bytes(), config(0));
+    config.max_departed = 1000;
+    let (mut node, mut leaves, mut peaks) = (create(config, now), 0, Vec::new());
     counting::take_peak();
     for number in 1..=inputs() {
         now += Duration::from_millis(50);

@@ -1,27 +1,46 @@
 //! AES-GCM encryption and the keyring (`keyring.go`).
 
-use std::fmt;
+use std::{fmt, str::FromStr};
 
 use aes_gcm::{
     Aes128Gcm, Aes256Gcm, AesGcm, KeyInit as _,
     aead::{AeadInOut as _, consts::U12},
     aes::Aes192,
 };
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 
 use super::{Cipher, NONCE, TAG};
 use crate::config::Encryption;
 
-/// The error for a key that is not 16, 24 or 32 bytes long.
+/// The reason that a [`Key`] is invalid. It never contains any part of the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InvalidKeyLength(pub usize);
+#[non_exhaustive]
+pub enum KeyError {
+    /// The text is not standard base64 with padding.
+    Base64,
+    /// The key has this many bytes instead of 16, 24 or 32.
+    Length(usize),
+}
 
-impl fmt::Display for InvalidKeyLength {
+impl fmt::Display for KeyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "invalid key length {}: expected 16, 24 or 32 bytes", self.0)
+        match self {
+            Self::Base64 => f.write_str(
+                "invalid key: expected base64, as printed by `consul keygen` or `serf keygen`",
+            ),
+            Self::Length(len) => write!(f, "invalid key length {len}: expected 16, 24 or 32 bytes"),
+        }
     }
 }
 
-impl std::error::Error for InvalidKeyLength {}
+impl std::error::Error for KeyError {}
+
+/// Returns bytes from the operating system's secure random number generator, or panics.
+pub(crate) fn random_bytes<const N: usize>() -> [u8; N] {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).expect("the operating system provides random numbers");
+    bytes
+}
 
 #[derive(Clone)]
 enum Aes {
@@ -30,7 +49,20 @@ enum Aes {
     Key256(Box<Aes256Gcm>),
 }
 
-/// An AES key. Its `Debug` output does not contain the key.
+/// An AES key that encrypts a cluster's traffic. Its `Debug` output does not contain the key.
+///
+/// Parse a key from base64, as `consul keygen` and `serf keygen` print it:
+///
+/// ```
+/// use wavetank_protocol::{Key, KeyError};
+///
+/// let key: Key = "MDEyMzQ1Njc4OWFiY2RlZg==\n".parse()?;
+/// assert_eq!(key.as_bytes(), b"0123456789abcdef");
+/// assert_eq!(key.to_base64(), "MDEyMzQ1Njc4OWFiY2RlZg==");
+/// assert_eq!(format!("{key:?}"), "Key(AES-128)");
+/// assert_eq!("c2hvcnQ=".parse::<Key>(), Err(KeyError::Length(5)));
+/// # Ok::<(), KeyError>(())
+/// ```
 #[derive(Clone)]
 pub struct Key {
     bytes: Vec<u8>,
@@ -38,10 +70,13 @@ pub struct Key {
 }
 
 impl Key {
-    /// Creates a key for AES-128, AES-192 or AES-256. Fails unless `bytes` is 16, 24 or 32 bytes
-    /// long.
-    pub fn new(bytes: &[u8]) -> Result<Self, InvalidKeyLength> {
-        let wrong = |_| InvalidKeyLength(bytes.len());
+    /// Creates a key for AES-128, AES-192 or AES-256.
+    ///
+    /// # Errors
+    ///
+    /// Fails unless `bytes` is 16, 24 or 32 bytes long.
+    pub fn new(bytes: &[u8]) -> Result<Self, KeyError> {
+        let wrong = |_| KeyError::Length(bytes.len());
         let aes = match bytes.len() {
             16 => Aes::Key128(Box::new(Aes128Gcm::new_from_slice(bytes).map_err(wrong)?)),
             24 => Aes::Key192(Box::new(AesGcm::new_from_slice(bytes).map_err(wrong)?)),
@@ -50,9 +85,32 @@ impl Key {
         Ok(Self { bytes: bytes.to_vec(), aes })
     }
 
+    /// Returns a random AES-256 key.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the operating system cannot provide random numbers.
+    pub fn generate() -> Self {
+        Self::new(&random_bytes::<32>()).expect("32 bytes are a valid key")
+    }
+
+    /// Returns the secret in base64, as keyring files store it.
+    pub fn to_base64(&self) -> String {
+        BASE64_STANDARD.encode(&self.bytes)
+    }
+
     /// Returns the secret bytes.
     pub fn as_bytes(&self) -> &[u8] {
         &self.bytes
+    }
+}
+
+/// Parses base64, ignoring surrounding whitespace.
+impl FromStr for Key {
+    type Err = KeyError;
+
+    fn from_str(text: &str) -> Result<Self, KeyError> {
+        Self::new(&BASE64_STANDARD.decode(text.trim()).map_err(|_| KeyError::Base64)?)
     }
 }
 

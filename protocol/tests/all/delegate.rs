@@ -229,7 +229,7 @@ fn notes_spread_by_gossip_direct_messages_and_push_pull() {
     cluster.nodes[0].2.broadcast(gossiped);
     let before_tick = true;
     cluster.call(0, |node, env| {
-        node.as_mut().expect("the node is running").rearm_gossip(env, before_tick)
+        node.as_mut().expect("the node is running").rearm_gossip(env, before_tick);
     });
     cluster.run_until(Time(2 * SECOND));
     assert_eq!(cluster.holders(gossiped), NODES as usize);

@@ -24,7 +24,7 @@ use wavetank_benches::{
     measure::{self, Effort},
     simulator::{self, Wavetank},
 };
-use wavetank_sim_core::Slot;
+use wavetank_sim_core::{Slot, metrics};
 
 /// Measure the time and memory needed to simulate large clusters.
 #[derive(Parser)]
@@ -109,17 +109,17 @@ fn measure_size(nodes: u32) -> Value {
     sim.advance(Time((1 + SPREAD_SECONDS) * SECOND));
     let outcome = sim.finish();
     let curve = outcome.curves.iter().find(|c| c.curve == "dissemination");
-    let time =
-        |metric: &str| outcome.samples.iter().find(|s| s.metric == metric).and_then(|s| s.value);
-    let missed = outcome.counters.iter().find(|c| c.metric == "missed").map_or(0, |c| c.count);
+    let time = |metric| outcome.samples.iter().find(|s| s.metric == metric).and_then(|s| s.value);
+    let missed =
+        outcome.counters.iter().find(|c| c.metric == &metrics::MISSED).map_or(0, |c| c.count);
 
     let mut floor = Floor::new(nodes, SEED);
     let floor = measure::steady(&mut [&mut floor], effort)[0];
     let scale = 1e9 / f64::from(nodes);
     json!({
         "nodes": nodes, "ns": idle * scale, "floor_ns": floor * scale, "bytes": per_node,
-        "t50": time("dissemination.t50"), "t999": time("dissemination.t999"),
-        "t100": time("dissemination.t100"), "missed": missed,
+        "t50": time(&metrics::DISSEMINATION_T50), "t999": time(&metrics::DISSEMINATION_T999),
+        "t100": time(&metrics::DISSEMINATION_T100), "missed": missed,
         "curve": curve.map(|c| c.points.iter().map(|(t, n)| (*t, n / c.members as f64)).collect::<Vec<_>>()),
     })
 }

@@ -90,7 +90,7 @@ fn knobs() -> Vec<Knob> {
 /// Runs both searches. Fails if the scenario is invalid or a search finds no passing settings.
 pub fn compare() -> Result<SearchComparison, Error> {
     let base = Scenario::parse(SCENARIO)?.seeds(1..=SEEDS);
-    let cost = Figure::parse("bandwidth.node:avg").map_err(Error::Usage)?;
+    let cost = Figure::default_for(&wavetank_sim_core::metrics::BANDWIDTH_NODE);
     let knobs = knobs();
     let sweep = Sweep::new(&base, &knobs)?;
     let sweep_runs = sweep.run(Shard::WHOLE, Options::default(), None)?;

@@ -113,6 +113,7 @@ fn value_notes(view: &MetricView<'_>, aggregate: Aggregate, found: Number) -> Ve
 mod tests {
     use wavetank_sim_core::{
         expectation::Tally,
+        metrics,
         outcome::{Counter, Gauge, Outcome, Sample},
     };
 
@@ -142,7 +143,7 @@ mod tests {
     /// Builds runs with one `heal` sample each, in seconds. 0 means that the sample is missing.
     fn heals(seconds: &[u64]) -> Vec<Outcome> {
         let sample = |value| Sample {
-            metric: "heal",
+            metric: &metrics::HEAL,
             occurrence: String::new(),
             subject: String::new(),
             observer: String::new(),
@@ -158,7 +159,7 @@ mod tests {
 
     fn counts(counts: &[u64]) -> Vec<Outcome> {
         let run = |(seed, &count): (usize, &u64)| Outcome {
-            counters: vec![Counter { metric: "false_positives.episodes", count }],
+            counters: vec![Counter { metric: &metrics::FALSE_POSITIVES, count }],
             ..outcome(seed as u64)
         };
         counts.iter().enumerate().map(run).collect()
@@ -167,7 +168,7 @@ mod tests {
     fn levels(levels: &[f64]) -> Vec<Outcome> {
         let run = |(seed, &level): (usize, &f64)| Outcome {
             gauges: vec![Gauge {
-                metric: "health.score",
+                metric: &metrics::HEALTH_SCORE,
                 count: 2,
                 sum: 2.0 * level,
                 min: 0.0,
@@ -244,7 +245,7 @@ mod tests {
 
     #[test]
     fn pending_expectations_that_could_fail_a_threshold_need_a_longer_run() {
-        let family = wavetank_sim_core::metrics::FAMILIES[0];
+        let family = metrics::FAMILIES[0];
         let pending = wavetank_sim_core::expectation::Tally {
             expected: 2,
             met: 1,
@@ -256,14 +257,14 @@ mod tests {
             expectations: [(family.name, pending)].into_iter().collect(),
             ..outcome(seed)
         };
-        check((0..72).map(run).collect(), family.missed, "count < 72", (true, false, None));
-        check((0..72).map(run).collect(), family.missed, "count < 73", (true, true, None));
+        check((0..72).map(run).collect(), family.missed.name, "count < 72", (true, false, None));
+        check((0..72).map(run).collect(), family.missed.name, "count < 73", (true, true, None));
     }
 
     #[test]
     fn a_zero_fraction_is_settled_by_the_number_of_runs() {
         let runs = |seed| {
-            let counts = [("notifications", 4), ("notifications.duplicates", 0)];
+            let counts = [(&metrics::NOTIFICATIONS, 4), (&metrics::NOTIFICATIONS_DUPLICATES, 0)];
             let counters = counts.map(|(metric, count)| Counter { metric, count }).to_vec();
             let sent = Tally { expected: 4, met: 4, ..Tally::default() };
             Outcome { counters, expectations: [("notifications", sent)].into(), ..outcome(seed) }

@@ -2,11 +2,10 @@
 //!
 //! A setting that improves one of them usually costs another, so they are always shown together.
 
-use std::sync::LazyLock;
-
 use wavetank_sim_core::{
+    metrics::{self, Metric},
     outcome::{MetricKind, Unit},
-    threshold::Aggregate,
+    threshold::Aggregate::{self, Count, Mean, Median, Rate, Share},
 };
 
 use crate::{
@@ -37,50 +36,52 @@ enum Shown {
     Measured,
     /// If any report has a value above zero.
     Nonzero,
+    /// As for `Nonzero`, but full output also lists a zero.
+    NonzeroOrFull,
 }
 
 /// The label, metric and aggregation of each row, in display order.
-const ROWS: &[(&str, &str, Shown)] = &[
-    ("Dead in DNS", "dns.stale_time:med", Shown::Measured),
+const ROWS: &[(&str, &Metric, Aggregate, Shown)] = &[
+    ("Dead in DNS", &metrics::DNS_STALE_TIME, Median, Shown::Measured),
     // A lost update keeps a few instances in DNS for much longer than the rest.
-    ("Dead in DNS (p99)", "dns.stale_time:p(99)", Shown::Measured),
-    ("Missing from DNS", "dns.missing_time:med", Shown::Nonzero),
-    ("Failed DNS queries", "dns.failed:share", Shown::Measured),
-    ("Hanging DNS queries", "dns.hanging:share", Shown::Nonzero),
-    ("Lock failover", "locks.failover_time:med", Shown::Measured),
-    ("Two holders", "locks.overlaps:count", Shown::Measured),
-    ("Lock overlap", "locks.overlap_time:med", Shown::Nonzero),
-    ("Locks lost", "locks.lost:count", Shown::Measured),
-    ("Writes unavailable", "writes.unavailable:avg", Shown::Measured),
-    ("Longest write outage", "writes.outage:med", Shown::Measured),
-    ("Time without leader", "leader.downtime:med", Shown::Measured),
-    ("Election time", "leader.election_time:med", Shown::Measured),
-    ("Raft violations", "raft.violations:count", Shown::Nonzero),
-    ("Clients marked down", "clients.down:count", Shown::Nonzero),
-    ("Failure detection", "detection.all:med", Shown::Always),
-    ("Convergence time", "convergence:med", Shown::Always),
-    ("Dissemination (99%)", "dissemination.t99:med", Shown::Always),
-    ("Dissemination (all)", "dissemination.t100:med", Shown::Always),
+    ("Dead in DNS (p99)", &metrics::DNS_STALE_TIME, Aggregate::P99, Shown::Measured),
+    ("Missing from DNS", &metrics::DNS_MISSING_TIME, Median, Shown::Nonzero),
+    ("Failed DNS queries", &metrics::DNS_FAILED, Share, Shown::Measured),
+    ("Hanging DNS queries", &metrics::DNS_HANGING, Share, Shown::Nonzero),
+    ("Lock failover", &metrics::LOCKS_FAILOVER_TIME, Median, Shown::Measured),
+    ("Two holders", &metrics::LOCKS_OVERLAPS, Count, Shown::Measured),
+    ("Lock overlap", &metrics::LOCKS_OVERLAP_TIME, Median, Shown::Nonzero),
+    ("Locks lost", &metrics::LOCKS_LOST, Count, Shown::Measured),
+    ("Writes unavailable", &metrics::WRITES_UNAVAILABLE, Mean, Shown::Measured),
+    ("Longest write outage", &metrics::WRITES_OUTAGE, Median, Shown::Measured),
+    ("Time without leader", &metrics::LEADER_DOWNTIME, Median, Shown::Measured),
+    ("Election time", &metrics::LEADER_ELECTION_TIME, Median, Shown::Measured),
+    ("Raft violations", &metrics::RAFT_VIOLATIONS, Count, Shown::Nonzero),
+    ("Clients marked down", &metrics::CLIENTS_DOWN, Count, Shown::Nonzero),
+    ("Failure detection", &metrics::DETECTION_ALL, Median, Shown::Always),
+    ("Convergence time", &metrics::CONVERGENCE, Median, Shown::Always),
+    ("Dissemination (99%)", &metrics::DISSEMINATION_T99, Median, Shown::Always),
+    ("Dissemination (all)", &metrics::DISSEMINATION_T100, Median, Shown::Always),
     // A low `retransmit_mult` first shows as a few updates that wait for a push/pull sync.
-    ("Dissemination (tail)", "dissemination.t100:p(99)", Shown::Measured),
-    ("Partition recovery", "heal:med", Shown::Measured),
-    ("Recovery (tail)", "heal:p(99)", Shown::Measured),
-    ("User events", "event.t100:med", Shown::Measured),
-    ("Queries", "query.t100:med", Shown::Measured),
-    ("Broadcasts", "broadcast.t100:med", Shown::Measured),
-    ("Silence delivery", "silences.t100:med", Shown::Measured),
-    ("Late silences", "silences.late:share", Shown::Measured),
-    ("Notification time", "notifications.time:med", Shown::Measured),
-    ("Duplicates", "notifications.duplicates:share", Shown::Measured),
-    ("Lost notifications", "notifications.missed:share", Shown::Nonzero),
-    ("Ring updates", "ring.t100:med", Shown::Measured),
-    ("Unhealthy instances", "ring.unhealthy:rate", Shown::Measured),
-    ("DNS updates", "endpoints.t100:med", Shown::Measured),
-    ("DNS removal time", "endpoints.stale.time:med", Shown::Measured),
-    ("Missed updates", "missed:rate", Shown::Nonzero),
-    ("Partition deaths", "partition_deaths:rate", Shown::Nonzero),
-    ("False-positive rate", "false_positives.episodes:rate", Shown::Always),
-    ("Bandwidth", "bandwidth.node:avg", Shown::Always),
+    ("Dissemination (tail)", &metrics::DISSEMINATION_T100, Aggregate::P99, Shown::Measured),
+    ("Partition recovery", &metrics::HEAL, Median, Shown::Measured),
+    ("Recovery (tail)", &metrics::HEAL, Aggregate::P99, Shown::Measured),
+    ("User events", &metrics::EVENT_T100, Median, Shown::Measured),
+    ("Queries", &metrics::QUERY_T100, Median, Shown::Measured),
+    ("Broadcasts", &metrics::BROADCAST_T100, Median, Shown::Measured),
+    ("Silence delivery", &metrics::SILENCES_T100, Median, Shown::Measured),
+    ("Late silences", &metrics::SILENCES_LATE, Share, Shown::Measured),
+    ("Notification time", &metrics::NOTIFICATIONS_TIME, Median, Shown::Measured),
+    ("Duplicates", &metrics::NOTIFICATIONS_DUPLICATES, Share, Shown::Measured),
+    ("Lost notifications", &metrics::NOTIFICATIONS_MISSED, Share, Shown::Nonzero),
+    ("Ring updates", &metrics::RING_T100, Median, Shown::Measured),
+    ("Unhealthy instances", &metrics::RING_UNHEALTHY, Rate, Shown::Measured),
+    ("DNS updates", &metrics::ENDPOINTS_T100, Median, Shown::Measured),
+    ("DNS removal time", &metrics::ENDPOINTS_STALE_TIME, Median, Shown::Measured),
+    ("Missed updates", &metrics::MISSED, Rate, Shown::NonzeroOrFull),
+    ("Partition deaths", &metrics::PARTITION_DEATHS, Rate, Shown::Nonzero),
+    ("False-positive rate", &metrics::FALSE_POSITIVES, Rate, Shown::Always),
+    ("Bandwidth", &metrics::BANDWIDTH_NODE, Mean, Shown::Always),
 ];
 
 /// The title of the scorecard's section. HTML reports show this section first.
@@ -90,10 +91,13 @@ pub const LEGEND: &str = "Times are medians; a tail is the p99 time to reach all
                           Bandwidth is per node, and /h means per node-hour.";
 
 fn rows() -> impl Iterator<Item = (&'static str, Figure, Shown)> {
-    static FIGURES: LazyLock<Vec<Figure>> = LazyLock::new(|| {
-        ROWS.iter().map(|row| Figure::parse(row.1).expect("a valid metric")).collect()
-    });
-    ROWS.iter().zip(FIGURES.iter()).map(|(&(label, _, shown), &figure)| (label, figure, shown))
+    ROWS.iter()
+        .map(|&(label, metric, aggregate, shown)| (label, Figure { metric, aggregate }, shown))
+}
+
+/// Returns whether full output lists a counter even if it is zero.
+pub(crate) fn lists_zero(metric: &Metric) -> bool {
+    ROWS.iter().any(|row| row.1 == metric && matches!(row.3, Shown::Always | Shown::NonzeroOrFull))
 }
 
 /// Returns all metrics that can be on the scorecard.
@@ -105,7 +109,7 @@ pub fn all() -> impl Iterator<Item = Figure> {
 pub fn figures(reports: &[&Report]) -> Vec<Figure> {
     let is_shown = |figure: &Figure, shown| {
         let mut values = reports.iter().filter_map(|report| figure.value(report));
-        values.any(|value| shown != Shown::Nonzero || value > 0.0)
+        values.any(|value| matches!(shown, Shown::Always | Shown::Measured) || value > 0.0)
     };
     rows().filter(|(_, figure, shown)| is_shown(figure, *shown)).map(|row| row.1).collect()
 }
@@ -114,7 +118,7 @@ pub fn figures(reports: &[&Report]) -> Vec<Figure> {
 pub fn not_measured(figures: &[Figure]) -> Option<String> {
     let has = |row: &Figure| figures.iter().any(|figure| figure.metric == row.metric);
     let missing = rows().filter(|(_, row, shown)| *shown == Shown::Always && !has(row));
-    let mut names: Vec<&str> = missing.map(|(_, row, _)| crate::vocabulary::topic(&row)).collect();
+    let mut names: Vec<&str> = missing.map(|(_, row, _)| row.metric.topic.name()).collect();
     names.dedup();
     (!names.is_empty()).then(|| format!("Not measured in this scenario: {}", names.join(", ")))
 }
@@ -154,7 +158,7 @@ impl Change {
     /// Measures a metric in two reports.
     pub fn new(figure: Figure, reports: [&Report; 2]) -> Self {
         let counts = figure.metric.kind == MetricKind::Counter && figure.metric.unit == Unit::Count;
-        let events = counts.then(|| reports.map(|r| r.metric(figure.metric.name).count()));
+        let events = counts.then(|| reports.map(|r| r.view(figure.metric).count()));
         Self { figure, values: reports.map(|report| figure.value(report)), events }
     }
 

@@ -3,7 +3,6 @@
 use std::cmp::Ordering;
 
 use wavetank_sim_core::{
-    metrics::FAMILIES,
     outcome::MetricKind,
     threshold::{Aggregate, Op, Percent, Threshold},
 };
@@ -76,8 +75,8 @@ pub(crate) fn stability(view: &MetricView<'_>, t: &Threshold, actual: f64) -> St
 
 /// Describes the pending expectations that would fail the threshold if they were missed.
 fn deciding_pending(view: &MetricView<'_>, t: &Threshold) -> Option<String> {
-    let families = FAMILIES.iter().filter(|family| family.missed == t.metric.name);
-    let pending: u64 = families.map(|family| view.pending(family.name)).sum();
+    let families = t.metric.families.iter().filter(|family| family.missed == t.metric);
+    let pending: u64 = families.map(|family| view.pending(family)).sum();
     let divisor = match t.aggregate {
         Aggregate::Rate => view.exposure_node_hours(),
         Aggregate::Share => view.whole(),

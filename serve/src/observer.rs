@@ -9,6 +9,7 @@ use wavetank_protocol::{
 };
 use wavetank_sim_core::{
     Slot,
+    metrics::{self, Precondition},
     outcome::{BelievedStatus, Counter, Gauge, Outcome, RealAgent, RealSuspicion, Sample},
     watch::{self, EventContext, Watch},
 };
@@ -107,7 +108,8 @@ impl Observer {
 
     /// Adds the agents and their metrics to the outcome of a run that ended at `end`.
     pub fn finish(self, end: Nanos, outcome: &mut Outcome) {
-        let mut gauges = ["real.bandwidth.sent", "real.bandwidth.received"].map(Gauge::new);
+        let mut gauges =
+            [&metrics::REAL_BANDWIDTH_SENT, &metrics::REAL_BANDWIDTH_RECEIVED].map(Gauge::new);
         let mut records = Vec::new();
         for agent in self.agents.into_values().filter(|agent| agent.newest.is_some()) {
             let (seconds, record) = (agent.uptime_at(end) as f64 / 1e9, agent.record);
@@ -118,7 +120,7 @@ impl Observer {
             // A suspicion that is still open, or that ended in a leave, has no result.
             let ended = record.suspicions.iter().filter(|s| s.refuted_ns.or(s.dead_ns).is_some());
             outcome.samples.extend(ended.map(|suspicion| Sample {
-                metric: "real.refutation",
+                metric: &metrics::REAL_REFUTATION,
                 occurrence: String::new(),
                 subject: record.name.clone(),
                 observer: String::new(),
@@ -129,9 +131,10 @@ impl Observer {
         }
         outcome.gauges.extend(gauges);
         outcome.counters.extend(
-            [("real.suspicions", self.suspicions), ("real.deaths", self.deaths)].map(Counter::from),
+            [(&metrics::REAL_SUSPICIONS, self.suspicions), (&metrics::REAL_DEATHS, self.deaths)]
+                .map(Counter::from),
         );
-        outcome.add_precondition("real agent", !records.is_empty());
+        outcome.add_precondition(Precondition::RealAgent, !records.is_empty());
         outcome.real_agents = Some(records);
     }
 

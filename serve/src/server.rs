@@ -21,6 +21,7 @@ use wavetank_protocol::{
 };
 use wavetank_sim_core::{
     cluster::{MemoryLimit, Setup, Simulation},
+    metrics,
     outcome::{Gauge, Outcome},
     plan::Plan,
     pool::RealOutput,
@@ -123,7 +124,7 @@ impl<'p> Server<'p> {
             ready: BTreeSet::new(),
             events: Events::with_capacity(1024),
             started: (!wait).then(Instant::now),
-            lags: Gauge::new("real.lag"),
+            lags: Gauge::new(&metrics::REAL_LAG),
             recent_lag: (0, 0),
             unreported_lag: 0,
         })

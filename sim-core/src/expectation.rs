@@ -1,7 +1,7 @@
 //! The accounting model for everything that is expected to arrive.
 //!
 //! Sending a message creates one *expectation* per recipient. Each expectation ends in exactly one
-//! [`State`], and a run reports a [`Tally`] of these states for each [`Family`] of messages.
+//! [`State`], and a run reports a [`Tally`] of these states for each family of messages.
 //! `docs/metrics.md` gives the rules.
 
 use std::ops::AddAssign;
@@ -93,42 +93,6 @@ impl AddAssign for Tally {
         self.superseded += other.superseded;
     }
 }
-
-/// A kind of message whose expectations are tallied together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Family {
-    /// The key in [`crate::outcome::Outcome::expectations`].
-    pub name: &'static str,
-    /// The plural noun for its expectations, such as `update deliveries`.
-    pub noun: &'static str,
-    /// The timeline actions that create its expectations, for "no data" messages.
-    pub source: &'static str,
-    /// The common prefix of the trends that time its expectations.
-    pub times: &'static str,
-    /// The counter that includes its missed expectations.
-    pub missed: &'static str,
-    /// The counters that have no data unless some expectation was decided.
-    pub metrics: &'static [&'static str],
-}
-
-/// Declares a list of families from rows of name, noun, source, trend prefix and counters.
-macro_rules! families {
-    ($(
-        $name:literal $noun:literal $source:literal $times:literal
-        $missed:literal [$($metric:literal)*]
-    )*) => {
-        &[$($crate::expectation::Family {
-            name: $name,
-            noun: $noun,
-            source: $source,
-            times: $times,
-            missed: $missed,
-            metrics: &[$missed, $($metric),*],
-        },)*]
-    };
-}
-
-pub(crate) use families;
 
 /// The time limits of an expectation, in nanoseconds. Time during which the recipient is
 /// partitioned does not count.

@@ -10,7 +10,6 @@ pub mod consul;
 pub mod digest;
 pub mod expectation;
 pub mod host;
-mod metric_table;
 pub mod metrics;
 pub mod net;
 pub mod observe;

@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_protocol::Nanos;
 
-use crate::expectation::Tally;
+use crate::{
+    expectation::Tally,
+    metrics::{Family, Metric, Precondition},
+};
 
 /// Unit of a metric's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -37,25 +40,11 @@ pub enum MetricKind {
     Gauge,
 }
 
-/// A metric definition. `crate::metrics::METRICS` lists all metrics, and `docs/metrics.md`
-/// documents them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Metric {
-    /// Name, as used in thresholds and reports, for example `detection.first`.
-    pub name: &'static str,
-    /// The metric's type.
-    pub kind: MetricKind,
-    /// The unit of the metric's values.
-    pub unit: Unit,
-    /// A one-sentence description for help text and `# HELP` lines.
-    pub help: &'static str,
-}
-
 /// One sample of a trend.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sample {
-    /// Metric name.
-    pub metric: &'static str,
+    /// The metric.
+    pub metric: &'static Metric,
     /// The name of the timeline occurrence that the sample belongs to, or empty. The name is the
     /// event's ID, followed by `#1` for the second occurrence, `#2` for the third, and so on.
     pub occurrence: String,
@@ -74,8 +63,8 @@ pub struct Sample {
 /// rounding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram {
-    /// Metric name.
-    pub metric: &'static str,
+    /// The metric.
+    pub metric: &'static Metric,
     /// Number of samples with no value because the measured event never happened.
     pub missing: u64,
     /// Values in ascending order, each with its sample count.
@@ -109,14 +98,14 @@ impl Unlisted {
 /// A counter's value in one run. Its exposure is [`Outcome::exposure`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Counter {
-    /// Metric name.
-    pub metric: &'static str,
+    /// The metric.
+    pub metric: &'static Metric,
     /// The count.
     pub count: u64,
 }
 
-impl From<(&'static str, u64)> for Counter {
-    fn from((metric, count): (&'static str, u64)) -> Self {
+impl From<(&'static Metric, u64)> for Counter {
+    fn from((metric, count): (&'static Metric, u64)) -> Self {
         Self { metric, count }
     }
 }
@@ -125,8 +114,8 @@ impl From<(&'static str, u64)> for Counter {
 /// sample for sampled metrics.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Gauge {
-    /// Metric name.
-    pub metric: &'static str,
+    /// The metric.
+    pub metric: &'static Metric,
     /// Number of values.
     pub count: u64,
     /// The mean times `count`. The mean is weighted by each node's uptime.
@@ -139,7 +128,7 @@ pub struct Gauge {
 
 impl Gauge {
     /// Creates an empty gauge.
-    pub const fn new(metric: &'static str) -> Self {
+    pub const fn new(metric: &'static Metric) -> Self {
         Self { metric, count: 0, sum: 0.0, min: 0.0, max: 0.0 }
     }
 
@@ -316,10 +305,10 @@ pub struct Outcome {
     pub samples: Vec<Sample>,
     /// Trends with too many samples to list, in catalog order.
     pub histograms: Vec<Histogram>,
-    /// The final states of the expectations, by [`crate::expectation::Family::name`]. Families without
+    /// The final states of the expectations, by [`Family::name`]. Families without
     /// expectations are omitted.
     pub expectations: BTreeMap<&'static str, Tally>,
-    /// The names of the [`crate::metrics::PRECONDITIONS`] that occurred.
+    /// The names of the [`Precondition`]s that occurred.
     pub preconditions: BTreeSet<&'static str>,
     /// All applicable counters in catalog order, including those that are 0.
     pub counters: Vec<Counter>,
@@ -340,14 +329,14 @@ pub struct Outcome {
 
 impl Outcome {
     /// Records a precondition if it `occurred`.
-    pub fn add_precondition(&mut self, name: &'static str, occurred: bool) {
-        self.preconditions.extend(occurred.then_some(name));
+    pub fn add_precondition(&mut self, precondition: Precondition, occurred: bool) {
+        self.preconditions.extend(occurred.then_some(precondition.name()));
     }
 
     /// Adds the final states of a family's expectations.
-    pub fn add_expectations(&mut self, family: &'static str, tally: Tally) {
+    pub fn add_expectations(&mut self, family: &Family, tally: Tally) {
         if tally.expected > 0 {
-            *self.expectations.entry(family).or_default() += tally;
+            *self.expectations.entry(family.name).or_default() += tally;
         }
     }
 }

@@ -9,8 +9,8 @@ use std::fmt;
 use strsim::osa_distance;
 
 use crate::{
-    metrics::{metric, parts_of_whole, suggestion},
-    outcome::{Metric, MetricKind, Unit},
+    metrics::{Metric, metric, suggestion},
+    outcome::{MetricKind, Unit},
     units,
 };
 
@@ -84,6 +84,9 @@ pub enum Aggregate {
 }
 
 impl Aggregate {
+    /// The 99th percentile.
+    pub const P99: Self = Self::Percentile(Percent::thousandths(99_000));
+
     /// The name of each aggregation except percentiles. The first spelling is the canonical one.
     const WORDS: [(&'static str, Self); 9] = [
         ("min", Self::Min),
@@ -101,7 +104,7 @@ impl Aggregate {
     pub fn spellings(metric: &Metric) -> &'static [&'static str] {
         match metric.kind {
             MetricKind::Trend => &["min", "max", "avg", "mean", "med", "p(N)", "count"],
-            MetricKind::Counter if parts_of_whole(metric).is_some() => &["count", "rate", "share"],
+            MetricKind::Counter if metric.whole().is_some() => &["count", "rate", "share"],
             MetricKind::Counter => &["count", "rate"],
             MetricKind::Gauge => &["min", "max", "avg", "mean", "value"],
         }

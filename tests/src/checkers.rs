@@ -286,7 +286,7 @@ pub fn check_counters(outcome: &Outcome, seen: &ObservedCounts) -> Result<(), St
         ("suspicion_timeouts", seen.timeouts),
         ("refutations", seen.refutations),
     ] {
-        let counter = outcome.counters.iter().find(|c| c.metric == metric).map(|c| c.count);
+        let counter = outcome.counters.iter().find(|c| c.metric.name == metric).map(|c| c.count);
         if counter != Some(seen) {
             return Err(format!("{metric} is {counter:?}, but the watcher counted {seen}"));
         }

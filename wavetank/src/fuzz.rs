@@ -11,6 +11,7 @@ use proptest::{
 use wavetank_reports::{Report, ScenarioInfo, report::ThresholdVerdict};
 use wavetank_scenarios::FuzzBounds;
 use wavetank_sim_core::{
+    metrics,
     outcome::MetricKind,
     threshold::{Aggregate, Threshold},
 };
@@ -98,9 +99,13 @@ impl FuzzResult {
     pub fn problem(&self, check: &Check) -> Option<String> {
         match &self.failure {
             Some(failure) if failure.verdict.threshold().as_ref() == Some(&check.threshold) => {
-                let found = match (failure.verdict.metric.as_str(), failure.verdict.actual) {
-                    ("convergence", None) => "member lists are still wrong at the end".to_owned(),
-                    ("leader.downtime", None) => "there is no leader at the end".to_owned(),
+                let found = match failure.verdict.actual {
+                    None if check.threshold.metric == &metrics::CONVERGENCE => {
+                        "member lists are still wrong at the end".to_owned()
+                    }
+                    None if check.threshold.metric == &metrics::LEADER_DOWNTIME => {
+                        "there is no leader at the end".to_owned()
+                    }
                     _ => format!("found {}", failure.verdict.found()),
                 };
                 Some(failure.ended_early.clone().unwrap_or(found))
@@ -164,8 +169,8 @@ pub fn fuzz(
 
 fn checks(template: &Template) -> Result<Vec<Check>, Error> {
     let properties = template.original.fuzz.properties.iter().map(|property| {
-        let [name, metric, expression] = property.threshold();
-        (name.to_owned(), Threshold::parse(metric, expression).expect("a valid threshold"))
+        let (name, metric, expression) = property.threshold();
+        (name.to_owned(), Threshold::parse(metric.name, expression).expect("a valid threshold"))
     });
     let thresholds = template.original.thresholds.iter();
     let thresholds = thresholds.map(|t| (format!("{} {}", t.metric.name, t.expression), t.clone()));

@@ -157,9 +157,9 @@ impl ScenarioReport {
     /// Panics if the property is violated, with a message like that of [`Self::assert_passed`].
     #[track_caller]
     pub fn assert_property(&self, property: Property) {
-        let [_, metric, expression] = property.threshold();
-        if self.metric(metric).why_no_data().is_none() {
-            self.assert(metric, expression);
+        let (_, metric, expression) = property.threshold();
+        if self.view(metric).why_no_data().is_none() {
+            self.assert(metric.name, expression);
         }
     }
 

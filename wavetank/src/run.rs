@@ -13,7 +13,7 @@ use wavetank_protocol::{Nanos, Time};
 use wavetank_reports::units;
 use wavetank_sim_core::{
     cluster::{MemoryLimit, Simulation},
-    observe::Counts,
+    metrics::Counts,
     outcome::{Outcome, Unit},
     plan::Plan,
 };

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use wavetank::{
     reports::terminal::style,
     sim_core::{
-        metrics::METRICS,
-        outcome::{Metric, Unit},
+        metrics::{METRICS, Metric},
+        outcome::Unit,
         threshold::{Aggregate, nearest},
     },
 };
@@ -35,7 +35,7 @@ pub struct Args {
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let filter = args.filter.as_deref().unwrap_or_default().to_lowercase();
     let matches = |m: &&Metric| m.name.contains(&filter) || m.help.to_lowercase().contains(&filter);
-    let mut found: Vec<&Metric> = METRICS.iter().filter(matches).collect();
+    let mut found: Vec<&Metric> = METRICS.iter().copied().filter(matches).collect();
     if found.is_empty() {
         let names: Vec<&str> = METRICS.iter().map(|metric| metric.name).collect();
         let hint = match nearest(&filter, &names) {

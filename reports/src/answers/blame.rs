@@ -77,7 +77,7 @@ pub fn find(report: &Report, verdict: &ThresholdVerdict) -> Blame {
 
 /// Finds the worst case behind a counter. Cases can only explain the failure of an upper limit.
 fn by_case(report: &Report, verdict: &ThresholdVerdict, wants_less: bool) -> Option<Blame> {
-    let cases = cases::find(report, case_metric(&verdict.metric));
+    let cases = cases::find(report, case_metric(verdict.threshold()?.metric));
     let worst = cases.first().filter(|_| wants_less)?;
     let more = match cases.len() as u64 - 1 {
         0 => String::new(),
@@ -97,7 +97,7 @@ fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option
     if threshold.metric.kind != MetricKind::Trend || !of_times {
         return None;
     }
-    let samples = report.metric(threshold.metric.name).samples();
+    let samples = report.view(threshold.metric).samples();
     let size = |sample: &&LocatedSample<'_>| sample.value.unwrap_or(u64::MAX);
     // Break ties in favor of the lowest seed.
     let worst = if wants_less {

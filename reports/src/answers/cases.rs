@@ -6,7 +6,10 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use wavetank_sim_core::outcome::{Incident, PerformedEntry, Unit};
+use wavetank_sim_core::{
+    metrics::{Metric, metric},
+    outcome::{Incident, PerformedEntry, Unit},
+};
 
 use super::blame::RunLocation;
 use crate::{report::Report, units::brief};
@@ -24,12 +27,12 @@ pub struct Case<'a> {
 }
 
 /// Returns the cases of a metric in all runs, worst first.
-pub fn find<'a>(report: &'a Report, metric: &str) -> Vec<Case<'a>> {
+pub fn find<'a>(report: &'a Report, metric: &Metric) -> Vec<Case<'a>> {
     let nodes = report.scenario.facts.get("nodes").and_then(|nodes| nodes.parse::<u64>().ok());
     let mut cases = Vec::new();
     for run in &report.runs {
         let stopped = stopped_counts(&run.happened);
-        for incident in run.troubles.iter().filter(|t| t.metric == metric && t.count > 0) {
+        for incident in run.troubles.iter().filter(|t| t.metric == metric.name && t.count > 0) {
             let before = stopped.partition_point(|(at, _)| *at <= incident.from);
             let stopped = before.checked_sub(1).map_or(0, |last| stopped[last].1);
             let others = nodes.map_or(0, |nodes| nodes.saturating_sub(1 + stopped));
@@ -94,7 +97,7 @@ impl Case<'_> {
         let t = self.incident;
         let begun = format!("at {}", instant(t.from));
         // A missed update lasts until it arrives, its node stops waiting or the run ends.
-        let missed = t.metric.ends_with("missed");
+        let missed = metric(&t.metric).is_some_and(Metric::counts_missed_messages);
         let Some(until) = t.until else {
             return if missed { begun } else { format!("{begun}, unresolved") };
         };

@@ -1,8 +1,8 @@
 //! Converts a report to a document: the main results, followed by all metrics.
 
 use wavetank_sim_core::{
-    metrics::metric,
-    outcome::{Metric, Unit},
+    metrics::{self, Metric, metric},
+    outcome::Unit,
 };
 
 use super::{Answer, blame, capitalized, cases, headline, next_steps, sentence, verdict};
@@ -167,7 +167,7 @@ fn metrics(document: &mut Document, report: &Report) {
             }
             // Counters that are zero share a line, except for the two most important.
             Summary::Counter(c)
-                if c.count == 0 && !["false_positives.episodes", "missed"].contains(&name) =>
+                if c.count == 0 && !metric(name).is_some_and(scorecard::lists_zero) =>
             {
                 zeros.push(name);
                 continue;
@@ -282,21 +282,22 @@ pub(super) fn abbreviated_names(nodes: &[String], count: u64) -> String {
 
 /// Returns one row per run, with the metrics that usually vary between runs.
 fn runs(report: &Report) -> Table {
-    const COLUMNS: [&str; 7] = [
-        "detection.first",
-        "detection.all",
-        "dissemination.t100",
-        "event.t100",
-        "query.acks.missing",
-        "false_positives.episodes",
-        "missed",
+    const COLUMNS: [&Metric; 7] = [
+        &metrics::DETECTION_FIRST,
+        &metrics::DETECTION_ALL,
+        &metrics::DISSEMINATION_T100,
+        &metrics::EVENT_T100,
+        &metrics::QUERY_ACKS_MISSING,
+        &metrics::FALSE_POSITIVES,
+        &metrics::MISSED,
     ];
-    let present = COLUMNS.into_iter().filter_map(metric);
-    let present: Vec<&Metric> = present.filter(|m| report.metrics.contains_key(m.name)).collect();
+
+    let present: Vec<&Metric> =
+        COLUMNS.into_iter().filter(|m| report.metrics.contains_key(m.name)).collect();
     let number = |n: u64| Cell::number(human(n as f64, Unit::Count), n as f64);
     let row = |run: &Run| {
         let worst = present.iter().map(|metric| {
-            run.worst_value(metric.name).map_or_else(
+            run.worst_value(metric).map_or_else(
                 || Cell::number("–", -1.0),
                 |worst| Cell::estimate(worst, [None, None], metric.unit),
             )

@@ -2,7 +2,7 @@
 //! with its uncertainty and its underlying metric.
 
 use wavetank_sim_core::{
-    metrics::{metric, parts_of_whole},
+    metrics::{self, Metric},
     outcome::Unit,
 };
 
@@ -21,17 +21,19 @@ use crate::{
 };
 
 impl MetricByRun {
-    /// Returns the per-run values of a metric, or `None` if the metric name is unknown.
-    pub fn of(report: &Report, name: &str) -> Option<Self> {
-        let metric = metric(name)?;
-        let values: Vec<(u64, f64)> =
-            report.runs.iter().filter_map(|run| Some((run.seed, run.worst_value(name)?))).collect();
+    /// Returns the per-run values of a metric.
+    pub fn of(report: &Report, metric: &Metric) -> Self {
+        let values: Vec<(u64, f64)> = report
+            .runs
+            .iter()
+            .filter_map(|run| Some((run.seed, run.worst_value(metric)?)))
+            .collect();
         let most = values.iter().map(|run| run.1).fold(f64::NEG_INFINITY, f64::max);
         let worst = values.iter().find(|run| run.1 >= most).map(|run| run.0);
         let happened = |(seed, value): (u64, f64)| (seed, value.is_finite().then_some(value));
         let runs: Vec<(u64, Option<f64>)> = values.into_iter().map(happened).collect();
         let never = runs.iter().filter(|run| run.1.is_none()).count();
-        let words = match (report.metrics.get(name), never) {
+        let words = match (report.metrics.get(metric.name), never) {
             (Some(Summary::Trend(_)), never) if never > 0 => {
                 format!("never in {}", of_runs(never, &runs))
             }
@@ -45,7 +47,7 @@ impl MetricByRun {
             (Some(Summary::Gauge(gauge)), _) => brief(gauge.mean, metric.unit),
             (None, _) => "not measured".to_owned(),
         };
-        Some(Self {
+        Self {
             metric: metric.name,
             subject: "",
             help: metric.help,
@@ -53,7 +55,7 @@ impl MetricByRun {
             words,
             worst,
             runs,
-        })
+        }
     }
 }
 
@@ -79,46 +81,50 @@ fn of_runs(some: usize, runs: &[(u64, Option<f64>)]) -> String {
 /// partition duration.
 pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
     let mut answers = super::all(report);
-    let has = |metric: &str| report.metrics.contains_key(metric);
+    let has = |metric: &Metric| report.metrics.contains_key(metric.name);
     answers.retain(|answer| match answer.metric {
-        "detection.first" if has("detection.all") => false,
-        "convergence" => is_convergence_notable(report),
+        _ if answer.is_about(&metrics::DETECTION_FIRST) && has(&metrics::DETECTION_ALL) => false,
+        _ if answer.is_about(&metrics::CONVERGENCE) => is_convergence_notable(report),
         // Without samples, there is no worst run to show.
-        metric => has(metric) && answer.subject != FALSE_POSITIVE_RATE,
+        metric => metric.is_some_and(has) && answer.subject != FALSE_POSITIVE_RATE,
     });
-    let about = |metric: &str| answers.iter().find(|answer| answer.metric == metric);
+    let about = |metric: &Metric| answers.iter().find(|answer| answer.is_about(metric));
     let bad = |answer: &&Answer<'_>| answer.tone == Tone::Bad;
     let most_serious = [
-        "foreign_members",
-        "heal",
-        "false_positives.episodes",
-        "notifications.missed",
-        "notifications.duplicates",
-        "notifications.time",
-        "silences.late",
-        "silences.t100",
+        &metrics::FOREIGN_MEMBERS,
+        &metrics::HEAL,
+        &metrics::FALSE_POSITIVES,
+        &metrics::NOTIFICATIONS_MISSED,
+        &metrics::NOTIFICATIONS_DUPLICATES,
+        &metrics::NOTIFICATIONS_TIME,
+        &metrics::SILENCES_LATE,
+        &metrics::SILENCES_T100,
     ];
     // The length of an outage says more than the number of writes that failed in it.
-    let outage = about("writes.failed").filter(bad).and(about("writes.outage"));
-    let chosen = about("raft.violations")
+    let outage = about(&metrics::WRITES_FAILED).filter(bad).and(about(&metrics::WRITES_OUTAGE));
+    let chosen = about(&metrics::RAFT_VIOLATIONS)
         .or_else(|| discovery::most_serious(&answers))
         .or(outage)
         .or_else(|| most_serious.into_iter().find_map(|metric| about(metric).filter(bad)))
-        .or_else(|| about("heal").filter(|_| plan_facts.partition_duration.is_some()))
-        .or_else(|| answers.iter().filter(bad).find(|answer| answer.metric != "convergence"))
-        .or_else(|| about("convergence").filter(|_| is_about_starting_members(answers.first())))
+        .or_else(|| about(&metrics::HEAL).filter(|_| plan_facts.partition_duration.is_some()))
+        .or_else(|| {
+            answers.iter().filter(bad).find(|answer| !answer.is_about(&metrics::CONVERGENCE))
+        })
+        .or_else(|| {
+            about(&metrics::CONVERGENCE).filter(|_| is_about_starting_members(answers.first()))
+        })
         .or_else(|| answers.first());
-    let Some(answer) = chosen.filter(|_| report.unfinished.is_empty()) else {
+    let chosen = chosen.and_then(|answer| Some((answer, answer.metric?)));
+    let Some((answer, metric)) = chosen.filter(|_| report.unfinished.is_empty()) else {
         let why = report.unfinished.join("; ");
         return Headline { tone: Tone::Bad, finding: sentence(&why), ..Headline::default() };
     };
-    let report = &only_about(report, answer.subject, answer.metric);
-    let basis = MetricByRun::of(report, answer.metric).unwrap_or_default();
-    let basis = MetricByRun { subject: answer.subject, ..basis };
-    let [before, finding, after] = sentence_parts(report, answer, &basis, plan_facts);
-    let uncertainty = uncertainty(report, &basis);
+    let report = &only_about(report, answer.subject, metric);
+    let basis = MetricByRun { subject: answer.subject, ..MetricByRun::of(report, metric) };
+    let [before, finding, after] = sentence_parts(report, answer, metric, &basis, plan_facts);
+    let uncertainty = uncertainty(report, metric, &basis);
     // Any time with two holders is bad, although the verdict lists only their count.
-    let tone = if answer.metric == discovery::OVERLAP.metric { Tone::Bad } else { answer.tone };
+    let tone = if metric == discovery::OVERLAP.metric { Tone::Bad } else { answer.tone };
     Headline { tone, before, finding, after, uncertainty, basis }
 }
 
@@ -140,11 +146,12 @@ fn has_mixed_run(report: &Report, basis: &MetricByRun) -> bool {
 fn sentence_parts(
     report: &Report,
     answer: &Answer<'_>,
+    metric: &Metric,
     basis: &MetricByRun,
     plan_facts: &PlanFacts,
 ) -> [String; 3] {
     if let Some(times) = &answer.times {
-        let [before, finding] = time_parts(report, answer, times.noun, basis, plan_facts);
+        let [before, finding] = time_parts(report, answer, metric, times.noun, basis, plan_facts);
         let after = if times.ended_too_soon { ENDED_TOO_SOON } else { "" };
         return [before, finding, format!("{after}.")];
     }
@@ -152,25 +159,29 @@ fn sentence_parts(
         1 => "this run".to_owned(),
         runs => format!("{runs} runs"),
     };
-    let fraction = |whole, after: &str| {
-        let finding = format!("{} of {whole}", percentage(report, answer.metric, whole));
+    let fraction = |whole: &Metric, after: &str| {
+        let finding = format!("{} of {}", percentage(report, metric), whole.noun);
         [String::new(), finding, format!(" {after}.")]
     };
-    match (answer.metric, &answer.problem) {
-        ("silences.late", _) => fraction("silences", "reach a peer late or never"),
-        ("notifications.duplicates", _) => fraction("notifications", "are sent twice"),
-        ("false_positives.episodes", Some(_)) => [
+    match &answer.problem {
+        _ if metric == &metrics::SILENCES_LATE => {
+            fraction(&metrics::SILENCES, "reach a peer late or never")
+        }
+        _ if metric == &metrics::NOTIFICATIONS_DUPLICATES => {
+            fraction(&metrics::NOTIFICATIONS, "are sent twice")
+        }
+        Some(_) if metric == &metrics::FALSE_POSITIVES => [
             "A running node is ".to_owned(),
             format!("declared dead {} in {runs}", basis.words),
             ".".to_owned(),
         ],
-        ("foreign_members", _) => {
+        _ if metric == &metrics::FOREIGN_MEMBERS => {
             let merged = basis.runs.iter().filter(|run| run.1 != Some(0.0)).count();
             let finding = format!("merge in {}", of_runs(merged, &basis.runs));
             ["Separate clusters ".to_owned(), finding, ".".to_owned()]
         }
-        (_, Some(problem)) => [String::new(), problem.clone(), format!(" in {runs}.")],
-        (_, None) => [format!("{}: ", answer.subject), answer.sentences[0].clone(), ".".to_owned()],
+        Some(problem) => [String::new(), problem.clone(), format!(" in {runs}.")],
+        None => [format!("{}: ", answer.subject), answer.sentences[0].clone(), ".".to_owned()],
     }
 }
 
@@ -178,43 +189,48 @@ fn sentence_parts(
 fn time_parts(
     report: &Report,
     answer: &Answer<'_>,
+    metric: &Metric,
     noun: &str,
     basis: &MetricByRun,
     plan_facts: &PlanFacts,
 ) -> [String; 2] {
     let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
     let unfinished = (never > 0).then(|| of_runs(never, &basis.runs));
-    if let Some(parts) = discovery::finding(basis.metric, &basis.words, unfinished) {
+    if let Some(parts) = discovery::finding(metric, &basis.words, unfinished) {
         return parts;
     }
     let is_mixed = has_mixed_run(report, basis);
-    let subject = match basis.metric {
+    let subject = match metric {
         _ if is_mixed => format!("At least one {noun}"),
-        "heal" => {
+        _ if metric == &metrics::HEAL => {
             let span = plan_facts.partition_duration.map(|ns| brief(ns as f64, Unit::Nanoseconds));
             let span = span.map(|span| format!(" of {span}")).unwrap_or_default();
             format!("After a partition{span}, the cluster")
         }
-        "convergence" => "The cluster".to_owned(),
+        _ if metric == &metrics::CONVERGENCE => "The cluster".to_owned(),
         _ if noun == "update" => "An update".to_owned(),
         _ => format!("A {noun}"),
     };
-    let (success, failure) = match basis.metric {
-        "heal" if is_mixed => ("heals", "never heals"),
-        "heal" => ("recovers", "stays split"),
-        "convergence" => ("converges", "never converges"),
-        "detection.first" => ("is detected", "goes undetected"),
-        "detection.all" => ("is detected by all nodes", "goes undetected by some nodes"),
-        "notifications.time" => ("is sent", "is never sent"),
-        "direct.t100" | "endpoints.sync.time" => ("arrives", "never arrives"),
-        "writes.outage" if never == 0 => {
+    let (success, failure) = match metric {
+        _ if metric == &metrics::HEAL && is_mixed => ("heals", "never heals"),
+        _ if metric == &metrics::HEAL => ("recovers", "stays split"),
+        _ if metric == &metrics::CONVERGENCE => ("converges", "never converges"),
+        _ if metric == &metrics::DETECTION_FIRST => ("is detected", "goes undetected"),
+        _ if metric == &metrics::DETECTION_ALL => {
+            ("is detected by all nodes", "goes undetected by some nodes")
+        }
+        _ if metric == &metrics::NOTIFICATIONS_TIME => ("is sent", "is never sent"),
+        _ if [&metrics::DIRECT_T100, &metrics::ENDPOINTS_SYNC_TIME].contains(&metric) => {
+            ("arrives", "never arrives")
+        }
+        _ if metric == &metrics::WRITES_OUTAGE && never == 0 => {
             return ["Writes are unavailable ".to_owned(), format!("for {}", basis.words)];
         }
-        "writes.outage" => {
+        _ if metric == &metrics::WRITES_OUTAGE => {
             let finding = format!("never recover in {}", of_runs(never, &basis.runs));
             return ["Writes ".to_owned(), finding];
         }
-        metric if metric.ends_with("t100") || metric.ends_with("t99") => {
+        _ if answer.times.as_ref().is_some_and(|times| times.is_spread) => {
             ("reaches all nodes", "fails to reach all nodes")
         }
         _ => return [format!("{}: ", answer.subject), basis.words.clone()],
@@ -227,7 +243,7 @@ fn time_parts(
 }
 
 /// Returns a sentence that gives the 95% confidence interval of the finding.
-fn uncertainty(report: &Report, basis: &MetricByRun) -> String {
+fn uncertainty(report: &Report, metric: &'static Metric, basis: &MetricByRun) -> String {
     let (never, all) = (basis.runs.iter().filter(|run| run.1.is_none()).count(), basis.runs.len());
     if report.is_real_time() {
         return "This run was in real time, so another run will differ.".to_owned();
@@ -253,10 +269,10 @@ fn uncertainty(report: &Report, basis: &MetricByRun) -> String {
             _ => "Run more seeds to get a confidence interval.".to_owned(),
         },
         Some(Summary::Counter(counter)) => {
-            let view = report.metric(basis.metric);
+            let view = report.view(metric);
             let rate = " per node-hour";
             // The finding is a percentage if the counter is a subset of another counter.
-            let (interval, unit) = match parts_of_whole(view.metric()) {
+            let (interval, unit) = match metric.whole() {
                 Some(_) => (view.share_interval().map(|b| Some(b? * 100.0)), "%"),
                 None => (counter.rate_ci95, rate),
             };
@@ -283,14 +299,14 @@ mod tests {
             seed,
             exposure: 1_000_000_000,
             samples: vec![Sample {
-                metric: "silences.t100",
+                metric: &metrics::SILENCES_T100,
                 occurrence: "silence".into(),
                 subject: String::new(),
                 observer: String::new(),
                 time: 0,
                 value: Some(1_000_000),
             }],
-            counters: [("silences", 40), ("silences.late", late)]
+            counters: [(&metrics::SILENCES, 40), (&metrics::SILENCES_LATE, late)]
                 .map(|(metric, count)| Counter { metric, count })
                 .to_vec(),
             ..Outcome::default()
@@ -306,7 +322,7 @@ mod tests {
     #[test]
     fn the_headline_reports_a_lasting_split_only_if_no_later_partition_heals() {
         let sample = |value| Sample {
-            metric: "heal",
+            metric: &metrics::HEAL,
             occurrence: "partition-1".into(),
             subject: String::new(),
             observer: String::new(),
@@ -328,7 +344,7 @@ mod tests {
 
     #[test]
     fn a_headline_about_one_problem_is_singular() {
-        let counters = vec![Counter { metric: "left_as_failed", count: 1 }];
+        let counters = vec![Counter { metric: &metrics::LEFT_AS_FAILED, count: 1 }];
         let outcome =
             Outcome { seed: 1, exposure: 3_600_000_000_000, counters, ..Outcome::default() };
         let report = Report::new(ScenarioInfo::default(), vec![outcome], &[]);

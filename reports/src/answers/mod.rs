@@ -20,7 +20,10 @@ pub mod verdict;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use wavetank_sim_core::outcome::Unit;
+use wavetank_sim_core::{
+    metrics::{self, Metric},
+    outcome::Unit,
+};
 
 use crate::{
     report::{CounterSummary, Expectations, GaugeSummary, Report, Summary},
@@ -33,7 +36,7 @@ use cases::Case;
 pub use times::{Times, only_about};
 
 /// The label of the convergence row, which every summary shows.
-pub(crate) const CONVERGENCE_TIME: &str = "Convergence time";
+pub(crate) const CONVERGENCE_TIME: &str = metrics::CONVERGENCE.problem().label;
 /// The label of the false-positive rate row, which every summary shows.
 pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
 /// The labels of the rows that a summary never hides.
@@ -43,8 +46,8 @@ pub(crate) const ALWAYS_SHOWN: [&str; 12] = [
     discovery::STALE.subject,
     discovery::FAILOVER.subject,
     discovery::OVERLAP.subject,
-    "Write availability",
-    "Time without leader",
+    metrics::WRITES_FAILED.problem().label,
+    metrics::LEADER_DOWNTIME.problem().label,
     real_agents::AGENTS,
     real_agents::SUSPICIONS,
     real_agents::REFUTATION.subject,
@@ -59,9 +62,9 @@ pub(crate) const UNDECIDED: [&str; 2] = ["Excused", "Pending"];
 pub struct Answer<'a> {
     /// The label, at most 19 characters long.
     pub subject: &'static str,
-    /// The metric that the result is based on.
+    /// The metric that the result is based on, if there is one.
     #[serde(skip)]
-    pub metric: &'static str,
+    pub metric: Option<&'static Metric>,
     /// Whether the result is good, bad or neutral. The verdict lists every bad result.
     pub tone: Tone,
     /// The result, followed by details that the terminal shows only with `--full`. The sentences
@@ -80,8 +83,19 @@ pub struct Answer<'a> {
 
 impl Answer<'_> {
     /// Returns a neutral result with one sentence.
-    fn new(subject: &'static str, metric: &'static str, sentence: String) -> Self {
+    fn new(subject: &'static str, metric: Option<&'static Metric>, sentence: String) -> Self {
         Self { subject, metric, sentences: vec![sentence], ..Self::default() }
+    }
+
+    /// Returns the result of a problem metric. It is a problem unless `count` is 0.
+    fn counted(metric: &'static Metric, count: u64, sentence: String) -> Self {
+        let problem = metric.problem();
+        Self::new(problem.label, Some(metric), sentence).with_problem(count, problem.noun)
+    }
+
+    /// Returns whether the result is based on a metric.
+    pub fn is_about(&self, metric: &Metric) -> bool {
+        self.metric == Some(metric)
     }
 
     /// Marks the result as a problem that occurred `count` times, unless `count` is 0. `noun` is
@@ -121,15 +135,18 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
         quit_agents(report),
         refused_joins(report),
         failed_joins(report),
-        refused_merges(report),
+        troubles::answer(report, &metrics::MERGES_REFUSED),
         unperformed_entries(report),
     ]);
     answers.extend(apps::all(report));
     answers.push(times::convergence(report));
-    answers.extend(troubles::all(report));
+    let problems = troubles::all(report, &answers);
+    answers.extend(problems);
     answers.extend(undecided(report));
     answers.push(bandwidth(report));
     answers.retain(|answer| !answer.sentences.is_empty());
+    let mut bad = answers.iter().filter(|answer| answer.tone == Tone::Bad);
+    assert!(bad.all(|a| a.metric.is_none_or(Metric::is_problem)), "a problem lacks its role");
     answers
 }
 
@@ -138,20 +155,20 @@ pub fn sentence(text: &str) -> String {
     capitalized(text) + "."
 }
 
-fn counter<'a>(report: &'a Report, name: &str) -> Option<&'a CounterSummary> {
-    match report.metrics.get(name)? {
+fn counter<'a>(report: &'a Report, metric: &Metric) -> Option<&'a CounterSummary> {
+    match report.metrics.get(metric.name)? {
         Summary::Counter(counter) => Some(counter),
         _ => None,
     }
 }
 
 /// Returns the value of a counter, or 0 if the report does not have it.
-fn count(report: &Report, name: &str) -> u64 {
-    counter(report, name).map_or(0, |counter| counter.count)
+fn count(report: &Report, metric: &Metric) -> u64 {
+    counter(report, metric).map_or(0, |counter| counter.count)
 }
 
-fn gauge<'a>(report: &'a Report, name: &str) -> Option<&'a GaugeSummary> {
-    match report.metrics.get(name)? {
+fn gauge<'a>(report: &'a Report, metric: &Metric) -> Option<&'a GaugeSummary> {
+    match report.metrics.get(metric.name)? {
         Summary::Gauge(gauge) => Some(gauge),
         _ => None,
     }
@@ -174,13 +191,13 @@ fn undecided(report: &Report) -> [Answer<'_>; 2] {
     let pending = expectations.pending().map(|list| format!("{list} (not yet due at the end)"));
     let [excused_label, pending_label] = UNDECIDED;
     [(excused_label, expectations.excused()), (pending_label, pending)].map(|(subject, text)| {
-        text.map_or_else(Answer::default, |text| Answer::new(subject, "", text))
+        text.map_or_else(Answer::default, |text| Answer::new(subject, None, text))
     })
 }
 
 /// Reports whether key operations succeeded.
 fn key_operations(report: &Report) -> Answer<'_> {
-    let Some(failed) = counter(report, "keys.failed").map(|c| c.count) else {
+    let Some(failed) = counter(report, &metrics::KEYS_FAILED).map(|c| c.count) else {
         return Answer::default();
     };
     let text = match (performed(report, "rotate-key").max(failed), failed) {
@@ -188,8 +205,8 @@ fn key_operations(report: &Report) -> Answer<'_> {
         (all, 0) => format!("{0} of {0} succeeded on all nodes", number(all)),
         (all, _) => format!("{} of {} failed on at least one node", number(failed), number(all)),
     };
-    Answer { tone: Tone::Good, ..Answer::new("Key operations", "keys.failed", text) }
-        .with_problem(failed, "failed key operation")
+    let answer = Answer::counted(&metrics::KEYS_FAILED, failed, text);
+    if failed == 0 { Answer { tone: Tone::Good, ..answer } } else { answer }
 }
 
 /// Reports agents that shut down because another address held their name.
@@ -199,7 +216,8 @@ fn quit_agents(report: &Report) -> Answer<'_> {
         return Answer::default();
     }
     let text = format!("{} (an agent lost a name conflict vote and quit)", number(quits));
-    Answer::new("Agent shutdowns", "name_conflicts", text).with_problem(quits, "agent shutdown")
+    Answer::new("Agent shutdowns", Some(&metrics::NAME_CONFLICTS), text)
+        .with_problem(quits, "agent shutdown")
 }
 
 /// Reports nodes that could not get the name or address that a `join` event asked for.
@@ -212,26 +230,22 @@ fn refused_joins(report: &Report) -> Answer<'_> {
         "{} (`address_of` needs an unused address; it and `name_of` need a stopped node to start)",
         number(count)
     );
-    Answer::new("Refused joins", "", text).with_problem(count, "refused join")
+    Answer::new("Refused joins", None, text).with_problem(count, "refused join")
 }
 
 /// Reports attempts of `retry_join` that reached no node. Only giving up is a problem.
 fn failed_joins(report: &Report) -> Answer<'_> {
-    let [failed, abandoned] = ["joins.failed", "joins.abandoned"].map(|name| count(report, name));
+    let [failed, abandoned] =
+        [&metrics::JOINS_FAILED, &metrics::JOINS_ABANDONED].map(|metric| count(report, metric));
     let mut text = format!("{} reached no node", plural(number(failed), "attempt"));
     if abandoned > 0 {
         text += &format!(", and {} gave up", plural(number(abandoned), "agent"));
     }
-    let answer = Answer::new("Failed joins", "joins.abandoned", text);
-    if failed == 0 { Answer::default() } else { answer.with_problem(abandoned, "abandoned join") }
-}
-
-/// Reports member lists that an agent refused to merge.
-fn refused_merges(report: &Report) -> Answer<'_> {
-    let count = count(report, "merges.refused");
-    let text = format!("{} (foreign datacenter or duplicate node ID)", number(count));
-    let answer = Answer::new("Refused merges", "merges.refused", text);
-    if count == 0 { Answer::default() } else { answer.with_problem(count, "refused merge") }
+    if failed == 0 {
+        Answer::default()
+    } else {
+        Answer::counted(&metrics::JOINS_ABANDONED, abandoned, text)
+    }
 }
 
 /// Reports timeline events that never ran, so the report does not show their effect.
@@ -252,44 +266,44 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
     }
     let count = entries.len() as u64;
     let names = document::abbreviated_names(&entries, count);
-    let why = match gauge(report, "raft.failure_tolerance") {
+    let why = match gauge(report, &metrics::RAFT_FAILURE_TOLERANCE) {
         Some(_) => "there was no leader, or the run ended first",
         None if report.is_real_time() => "the run ended first",
         None => "the run ended first, or the preceding event did not reach all nodes",
     };
     let text = format!("{names} ({why})");
-    Answer::new("Skipped events", "", text).with_problem(count, "skipped timeline event")
+    Answer::new("Skipped events", None, text).with_problem(count, "skipped timeline event")
 }
 
 /// Reports traffic and broadcast queue depth.
 fn bandwidth(report: &Report) -> Answer<'_> {
-    let level = |name| gauge(report, name).map(|g| (brief(g.mean, from_name(&g.unit)), g));
-    let Some((bandwidth, all)) = level("bandwidth.node") else { return Answer::default() };
-    let packets = level("packets.node").map(|(packets, _)| packets);
+    let level = |metric| gauge(report, metric).map(|g| (brief(g.mean, from_name(&g.unit)), g));
+    let Some((bandwidth, all)) = level(&metrics::BANDWIDTH_NODE) else { return Answer::default() };
+    let packets = level(&metrics::PACKETS_NODE).map(|(packets, _)| packets);
     let packets = packets.map(|p| format!(" and {} packets/s", p.trim_end_matches("/s")));
     let mut first = format!("{bandwidth}{} per node", packets.unwrap_or_default());
-    if let Some((zone, _)) = level("bandwidth.zone").filter(|(_, zone)| zone.mean > 0.0) {
+    if let Some((zone, _)) = level(&metrics::BANDWIDTH_ZONE).filter(|(_, zone)| zone.mean > 0.0) {
         first += &format!(", {zone} cross-zone");
     }
     // Omit queues that are almost always empty.
-    let queue = level("queue.depth").filter(|(_, depth)| depth.mean >= 1.0);
+    let queue = level(&metrics::QUEUE_DEPTH).filter(|(_, depth)| depth.mean >= 1.0);
     if let Some((queue, _)) = &queue {
         first += &format!(", queue depth {queue}");
     }
     let mut sentences = vec![first];
-    if let Some(most) = queue.and_then(|_| gauge(report, "queue.depth.max")) {
+    if let Some(most) = queue.and_then(|_| gauge(report, &metrics::QUEUE_DEPTH_MAX)) {
         sentences.push(format!("peak queue depth: {}", brief(most.max, Unit::Count)));
     }
     let kinds = [
-        ("probe", "probes"),
-        ("gossip", "gossip"),
-        ("pushpull", "push/pull sync"),
-        ("stream_ping", "TCP fallback pings"),
+        (&metrics::BANDWIDTH_NODE_PROBE, "probes"),
+        (&metrics::BANDWIDTH_NODE_GOSSIP, "gossip"),
+        (&metrics::BANDWIDTH_NODE_PUSHPULL, "push/pull sync"),
+        (&metrics::BANDWIDTH_NODE_STREAM_PING, "TCP fallback pings"),
     ];
     let shares: Vec<String> = kinds
         .into_iter()
         .filter_map(|(kind, words)| {
-            let share = gauge(report, &format!("bandwidth.node.{kind}"))?.mean / all.mean * 100.0;
+            let share = gauge(report, kind)?.mean / all.mean * 100.0;
             (share >= 0.5).then(|| format!("{share:.0}% {words}"))
         })
         .collect();
@@ -299,5 +313,10 @@ fn bandwidth(report: &Report) -> Answer<'_> {
     if all.max > all.mean {
         sentences.push(format!("busiest node: {}", brief(all.max, from_name(&all.unit))));
     }
-    Answer { subject: "Bandwidth", metric: "bandwidth.node", sentences, ..Answer::default() }
+    Answer {
+        subject: "Bandwidth",
+        metric: Some(&metrics::BANDWIDTH_NODE),
+        sentences,
+        ..Answer::default()
+    }
 }

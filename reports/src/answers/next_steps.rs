@@ -1,6 +1,9 @@
 //! Suggested next steps: labeled commands that can be pasted into a shell.
 
-use wavetank_sim_core::{metrics::metric, outcome::MetricKind};
+use wavetank_sim_core::{
+    metrics,
+    outcome::{MetricKind, Unit},
+};
 
 use super::{Answer, blame, blame::RunLocation};
 use crate::{
@@ -71,10 +74,10 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
 
 /// Suggests a first threshold: on a problem that occurred, or otherwise on false positives.
 fn suggested_threshold(answers: &[Answer<'_>]) -> String {
-    let seen = answers.iter().find(|a| a.problem.is_some() && !a.metric.is_empty());
-    let name = seen.map_or("false_positives.episodes", |answer| answer.metric);
-    let time = metric(name).is_some_and(|metric| metric.kind == MetricKind::Trend);
-    format!("{name}: {}", if time { "max < 1m" } else { "count == 0" })
+    let seen = answers.iter().filter(|a| a.problem.is_some()).find_map(|a| a.metric);
+    let metric = seen.unwrap_or(&metrics::FALSE_POSITIVES);
+    let limit = if metric.kind == MetricKind::Trend { "max < 1m" } else { "count == 0" };
+    format!("{}: {limit}", metric.name)
 }
 
 impl RunLocation {
@@ -102,18 +105,23 @@ fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation
     let in_run = |seed| RunLocation { seed, ..RunLocation::default() };
     let failed_run = || {
         let mut runs =
-            failed().filter(|t| !t.metric.contains("bandwidth")).flat_map(|t| &t.by_seed);
+            failed().filter(|t| t.unit() != Unit::BytesPerSecond).flat_map(|t| &t.by_seed);
         runs.find(|run| !run.passed).map(|run| in_run(run.seed))
     };
     let troubled_run = |answer: &Answer<'_>| {
-        let metric = metric(answer.metric).filter(|_| answer.problem.is_some())?;
+        let metric = answer.metric.filter(|_| answer.problem.is_some())?;
         let figure = Figure::default_for(metric);
         let has_it = |run: &&Run| figure.value_in_run(run).is_some_and(|value| value > 0.0);
         report.runs.iter().find(has_it).map(|run| in_run(run.seed))
     };
     failed()
         .find_map(|verdict| blame::find(report, verdict).location)
-        .or_else(|| answers.iter().filter(|answer| is_related(answer.metric)).find_map(place))
+        .or_else(|| {
+            answers
+                .iter()
+                .filter(|answer| answer.metric.is_some_and(|m| is_related(m.name)))
+                .find_map(place)
+        })
         .or_else(failed_run)
         .or_else(|| answers.iter().find_map(place))
         .or_else(|| answers.iter().find_map(troubled_run))

@@ -1,6 +1,9 @@
 //! Results for the real agents of `wavetank serve`, as the simulated nodes observed them.
 
-use wavetank_sim_core::outcome::{RealAgent, Unit};
+use wavetank_sim_core::{
+    metrics,
+    outcome::{RealAgent, Unit},
+};
 
 use super::{
     Answer, count,
@@ -16,17 +19,11 @@ use crate::{
 };
 
 pub(super) const AGENTS: &str = "Real agents";
-pub(super) const SUSPICIONS: &str = "Agent suspicions";
+pub(super) const SUSPICIONS: &str = metrics::REAL_DEATHS.problem().label;
 pub(super) const BANDWIDTH: &str = "Agent bandwidth";
-pub(super) const LAG: &str = "Simulation lag";
-pub(super) const REFUTATION: Timing = Timing {
-    subject: "Agent refutation",
-    metric: "real.refutation",
-    noun: "suspicion",
-    failure: "unrefuted suspicion",
-    note: "to refute a suspicion",
-    never: "never refuted",
-};
+pub(super) const LAG: &str = metrics::REAL_LAG.problem().label;
+pub(super) const REFUTATION: Timing =
+    Timing::new(&metrics::REAL_REFUTATION, "suspicion", "to refute a suspicion");
 
 /// The lag above which real agents may miss probe deadlines, in nanoseconds. It is half of
 /// memberlist's LAN probe timeout.
@@ -59,22 +56,22 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let describe = |agent: &RealAgent| format!("{} ({})", agent.name, status(agent));
     let names: Vec<String> = agents(report).map(describe).collect();
     if names.is_empty() {
-        let answer = Answer::new(AGENTS, "", "none joined".to_owned());
+        let answer = Answer::new(AGENTS, None, "none joined".to_owned());
         let problem = Some("no real agent joined".to_owned());
         return vec![Answer { tone: Tone::Bad, problem, ..answer }, lag(report)];
     }
-    let [sent, received] = ["real.bandwidth.sent", "real.bandwidth.received"]
-        .map(|name| brief(gauge(report, name).map_or(0.0, |g| g.mean), Unit::BytesPerSecond));
+    let [sent, received] = [&metrics::REAL_BANDWIDTH_SENT, &metrics::REAL_BANDWIDTH_RECEIVED]
+        .map(|metric| brief(gauge(report, metric).map_or(0.0, |g| g.mean), Unit::BytesPerSecond));
     let bandwidth = format!("{sent} sent and {received} received per agent");
     vec![
         REFUTATION.answer(report),
         Answer::new(
             AGENTS,
-            "",
+            None,
             format!("{} joined: {}", names.len(), abbreviated_names(&names, names.len() as u64)),
         ),
         suspicions(report),
-        Answer::new(BANDWIDTH, "real.bandwidth.sent", bandwidth),
+        Answer::new(BANDWIDTH, Some(&metrics::REAL_BANDWIDTH_SENT), bandwidth),
         lag(report),
     ]
 }
@@ -84,26 +81,32 @@ fn suspicions(report: &Report) -> Answer<'_> {
     let Some((at, name)) = firsts.min() else {
         return Answer {
             tone: Tone::Good,
-            ..Answer::new(SUSPICIONS, "real.suspicions", number(0))
+            ..Answer::new(SUSPICIONS, Some(&metrics::REAL_SUSPICIONS), number(0))
         };
     };
-    let (all, deaths) = (count(report, "real.suspicions"), count(report, "real.deaths"));
+    let (all, deaths) =
+        (count(report, &metrics::REAL_SUSPICIONS), count(report, &metrics::REAL_DEATHS));
     let mut text = format!("{} (first: {name} at {})", number(all), time(at));
     if deaths > 0 {
         text += &format!(", declared dead {}", plural(number(deaths), "time"));
     }
-    Answer::new(SUSPICIONS, "real.deaths", text).with_problem(deaths, "real agent failure")
+    Answer::counted(&metrics::REAL_DEATHS, deaths, text)
 }
 
 fn lag(report: &Report) -> Answer<'_> {
-    let Some(lag) = gauge(report, "real.lag") else { return Answer::default() };
+    let Some(lag) = gauge(report, &metrics::REAL_LAG) else { return Answer::default() };
     let max = brief(lag.max, Unit::Nanoseconds);
     if lag.max <= MAX_HARMLESS_LAG {
-        return Answer::new(LAG, "real.lag", format!("at most {max} behind the clock"));
+        return Answer::new(
+            LAG,
+            Some(&metrics::REAL_LAG),
+            format!("at most {max} behind the clock"),
+        );
     }
-    let text = format!("up to {max} behind the clock, so the results are unreliable");
-    let problem = Some("the simulation fell behind the clock".to_owned());
-    Answer { tone: Tone::Bad, problem, ..Answer::new(LAG, "real.lag", text) }
+    let metrics::Problem { noun, meaning, .. } = metrics::REAL_LAG.problem();
+    let text = format!("up to {max} behind the clock, so {meaning}");
+    let problem = Some(noun.to_owned());
+    Answer { tone: Tone::Bad, problem, ..Answer::new(LAG, Some(&metrics::REAL_LAG), text) }
 }
 
 /// Adds tables of the real agents and of their suspicions.

@@ -6,9 +6,13 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use wavetank_sim_core::{expectation::Tally, outcome::Unit};
+use wavetank_sim_core::{
+    expectation::Tally,
+    metrics::{self, Metric, Topic},
+    outcome::Unit,
+};
 
-use super::{Answer, CONVERGENCE_TIME, Tone, count, number};
+use super::{Answer, Tone, count, number};
 use crate::{
     report::{LocatedSample, MEDIAN, P99, Report, Run, RunMetric, ScenarioInfo},
     stats::percentile::Samples,
@@ -26,6 +30,8 @@ pub struct Times {
     pub noun: &'static str,
     /// Whether the run ended too soon for the missing samples to complete.
     pub ended_too_soon: bool,
+    /// Whether the time is that of a message that spreads to the nodes.
+    pub is_spread: bool,
 }
 
 impl Times {
@@ -43,7 +49,7 @@ impl Times {
 #[derive(Clone, Copy)]
 pub(super) struct Timing {
     pub subject: &'static str,
-    pub metric: &'static str,
+    pub metric: &'static Metric,
     /// The singular name of the thing that is timed.
     pub noun: &'static str,
     /// The singular name of a missing sample, for the verdict.
@@ -52,24 +58,21 @@ pub(super) struct Timing {
     pub note: &'static str,
     /// The phrase that follows the number of missing samples, such as `never healed`.
     pub never: &'static str,
+    /// See [`Times::is_spread`].
+    pub is_spread: bool,
 }
 
 impl Timing {
+    /// Returns the wording for a problem metric.
+    pub const fn new(metric: &'static Metric, noun: &'static str, note: &'static str) -> Self {
+        let metrics::Problem { label: subject, noun: failure, meaning: never, .. } =
+            metric.problem();
+        Self { subject, metric, noun, failure, note, never, is_spread: false }
+    }
+
     /// Returns the wording for something that spreads to all nodes.
-    pub const fn spread(
-        subject: &'static str,
-        metric: &'static str,
-        noun: &'static str,
-        failure: &'static str,
-    ) -> Self {
-        Self {
-            subject,
-            metric,
-            noun,
-            failure,
-            note: "to reach all nodes",
-            never: "never reached all nodes",
-        }
+    pub const fn spread(metric: &'static Metric, noun: &'static str) -> Self {
+        Self { is_spread: true, ..Self::new(metric, noun, "to reach all nodes") }
     }
 
     /// Returns the result for all samples of the metric. It is empty if there are none.
@@ -78,19 +81,18 @@ impl Timing {
     }
 
     /// Returns the result for a `*.t100` metric, with the matching `*.t50` metric as a detail.
-    pub fn answer_with_half<'a>(self, report: &Report) -> Answer<'a> {
-        let half = samples(report, &self.metric.replace("t100", "t50"));
-        self.answer(report).with_time(&half, TO_REACH_HALF)
+    pub fn answer_with_half<'a>(self, report: &Report, half: &'static Metric) -> Answer<'a> {
+        self.answer(report).with_time(&samples(report, half), TO_REACH_HALF)
     }
 
     fn answer_for<'a>(self, report: &Report, samples: Samples) -> Answer<'a> {
-        let Self { subject, metric, noun, failure, note, never } = self;
+        let Self { subject, metric, noun, failure, note, never, is_spread } = self;
         let (count, missing) = (samples.count(), samples.missing());
         if count == 0 {
             return Answer::default();
         }
         let ended_too_soon = missing > 0 && came_too_late(report, metric);
-        let mut times = Times { samples, note: note.to_owned(), noun, ended_too_soon };
+        let mut times = Times { samples, note: note.to_owned(), noun, ended_too_soon, is_spread };
         let [median, p99, max] = times.cells();
         let mut text = format!("median {median} {note}");
         if max != median {
@@ -107,7 +109,7 @@ impl Timing {
                 None => times.note.clone(),
             };
         }
-        let answer = Answer { times: Some(times), ..Answer::new(subject, metric, text) };
+        let answer = Answer { times: Some(times), ..Answer::new(subject, Some(metric), text) };
         let mut answer = answer.with_problem(missing, failure);
         if count != report.runs.len() as u64 {
             answer.sentences.push(format!("based on {}", plural(number(count), "sample")));
@@ -132,7 +134,7 @@ const TO_REACH_HALF: &str = "to reach half of the nodes";
 pub(super) const ENDED_TOO_SOON: &str = " (the run ended too soon)";
 
 const fn change(subject: &'static str, noun: &'static str, failure: &'static str) -> Timing {
-    Timing::spread(subject, "dissemination.t100", noun, failure)
+    Timing { subject, failure, ..Timing::spread(&metrics::DISSEMINATION_T100, noun) }
 }
 
 /// The kinds of membership change, each with the actions that cause it.
@@ -141,7 +143,7 @@ const CHANGES: [(&[&str], Timing); 7] = [
         &["update"],
         Timing {
             note: "for an update to reach all nodes",
-            ..change("Dissemination (all)", "update", "incomplete update")
+            ..Timing::spread(&metrics::DISSEMINATION_T100, "update")
         },
     ),
     (&["set-tags"], change("Tag change", "tag change", "incomplete tag change")),
@@ -157,31 +159,17 @@ const CHANGES: [(&[&str], Timing); 7] = [
 
 /// Returns the time until the first node marks a crashed node dead, and until all nodes do.
 pub(super) fn detection(report: &Report) -> [Answer<'_>; 2] {
-    let first = Timing {
-        subject: "First detection",
-        metric: "detection.first",
-        noun: "crash",
-        failure: "undetected crash",
-        note: "until one node detects a crash",
-        never: "went undetected",
-    };
-    let all = Timing {
-        subject: "Failure detection",
-        metric: "detection.all",
-        failure: "incomplete detection",
-        note: "until all nodes detect a crash",
-        never: "never reached all nodes",
-        ..first
-    };
-    let suspect = samples(report, "detection.suspect");
+    let first = Timing::new(&metrics::DETECTION_FIRST, "crash", "until one node detects a crash");
+    let all = Timing::new(&metrics::DETECTION_ALL, "crash", "until all nodes detect a crash");
+    let suspect = samples(report, &metrics::DETECTION_SUSPECT);
     [first.answer(report).with_time(&suspect, "until the first suspicion"), all.answer(report)]
 }
 
 /// Returns whether the end of the run explains all missing samples: their expectations are pending,
 /// or their partitions ended so late that a suspicion could have outlasted the run.
-fn came_too_late(report: &Report, metric: &str) -> bool {
-    let view = report.metric(metric);
-    if metric != "heal" {
+fn came_too_late(report: &Report, metric: &'static Metric) -> bool {
+    let view = report.view(metric);
+    if metric != &metrics::HEAL {
         let is_only_pending = |t: &Tally| t.pending > 0 && t.missed + t.superseded == 0;
         return view.expectations().0.iter().any(|(_, tally)| is_only_pending(tally));
     }
@@ -215,7 +203,7 @@ fn kind_of_change(report: &Report) -> impl FnMut(&LocatedSample<'_>) -> usize {
         CHANGES.iter().position(|(verbs, _)| verbs.contains(&verb)).unwrap_or(CHANGES.len())
     };
     // A restart can start with a leave, which counts as a separate change.
-    let leaves = report.metric("leave.time").samples().into_iter();
+    let leaves = report.view(&metrics::LEAVE_TIME).samples().into_iter();
     let place = |s: &LocatedSample<'_>| (s.seed, s.origin.time_ns, s.origin.subject.clone());
     let leaves: BTreeSet<_> = leaves.map(|sample| place(&sample)).collect();
     let leave = kind_of("leave");
@@ -239,20 +227,24 @@ fn kind_of_change(report: &Report) -> impl FnMut(&LocatedSample<'_>) -> usize {
 ///
 /// All kinds of membership change share the `dissemination.*` metrics. For other metrics, the report
 /// is returned unchanged.
-pub fn only_about<'a>(report: &'a Report, subject: &str, metric: &str) -> Cow<'a, Report> {
+pub fn only_about<'a>(
+    report: &'a Report,
+    subject: &str,
+    metric: &'static Metric,
+) -> Cow<'a, Report> {
     let kind = change_timings().position(|timing| timing.subject == subject);
-    let Some(kind) = kind.filter(|_| metric.starts_with("dissemination.")) else {
+    let Some(kind) = kind.filter(|_| metric.topic == Topic::Dissemination) else {
         return Cow::Borrowed(report);
     };
     let mut kind_of = kind_of_change(report);
     let mut by_seed: BTreeMap<u64, Vec<Option<u64>>> = BTreeMap::new();
-    for sample in report.metric(metric).samples() {
+    for sample in report.view(metric).samples() {
         if kind_of(&sample) == kind {
             by_seed.entry(sample.seed).or_default().push(sample.value);
         }
     }
     let runs = by_seed.into_iter().map(|(seed, values)| {
-        let metrics = [(metric.to_owned(), RunMetric::Samples(values))].into_iter().collect();
+        let metrics = [(metric.name.to_owned(), RunMetric::Samples(values))].into_iter().collect();
         Run { seed, metrics, ..Run::default() }
     });
     Cow::Owned(Report::from_runs(ScenarioInfo::default(), runs.collect(), &[]))
@@ -261,20 +253,23 @@ pub fn only_about<'a>(report: &'a Report, subject: &str, metric: &str) -> Cow<'a
 /// Returns one result for each kind of membership change.
 pub(super) fn changes(report: &Report) -> Vec<Answer<'_>> {
     let mut kind_of = kind_of_change(report);
-    let mut by_kind = |name: &str| {
+    let mut by_kind = |metric| {
         let mut values = vec![Vec::new(); CHANGES.len() + 1];
-        for sample in report.metric(name).samples() {
+        for sample in report.view(metric).samples() {
             values[kind_of(&sample)].push(sample.value);
         }
         values.into_iter().map(Samples::new).collect::<Vec<_>>()
     };
-    let (half, all) = (by_kind("dissemination.t50"), by_kind("dissemination.t100"));
+    let (half, all) = (by_kind(&metrics::DISSEMINATION_T50), by_kind(&metrics::DISSEMINATION_T100));
     change_timings()
         .zip(half.iter().zip(all))
         .map(|(timing, (half, all))| {
             let answer = timing.answer_for(report, all).with_time(half, TO_REACH_HALF);
             if timing.subject == "Leave" {
-                answer.with_time(&samples(report, "leave.time"), "for the leave call to return")
+                answer.with_time(
+                    &samples(report, &metrics::LEAVE_TIME),
+                    "for the leave call to return",
+                )
             } else {
                 answer
             }
@@ -285,7 +280,7 @@ pub(super) fn changes(report: &Report) -> Vec<Answer<'_>> {
 /// Returns the time for any membership change to reach 99% of the nodes.
 pub(super) fn most_nodes(report: &Report) -> Answer<'_> {
     let timing = Timing {
-        metric: "dissemination.t99",
+        metric: &metrics::DISSEMINATION_T99,
         note: "to reach 99% of the nodes",
         never: "never reached 99% of the nodes",
         ..change("Dissemination (99%)", "change", "")
@@ -296,18 +291,11 @@ pub(super) fn most_nodes(report: &Report) -> Answer<'_> {
 
 /// Returns the time that the cluster takes to heal after a partition ends.
 pub(super) fn partition(report: &Report) -> Answer<'_> {
-    let timing = Timing {
-        subject: "Partition recovery",
-        metric: "heal",
-        noun: "partition",
-        failure: "unhealed partition",
-        note: "to heal after a partition ends",
-        never: "never healed",
-    };
-    let reconnect = samples(report, "reconnect.time");
+    let timing = Timing::new(&metrics::HEAL, "partition", "to heal after a partition ends");
+    let reconnect = samples(report, &metrics::RECONNECT_TIME);
     let mut answer = timing.answer(report).with_time(&reconnect, "until the first reconnection");
     // The timeline asks for other partitions, but one caused by `set-config` is a side effect.
-    let located = report.metric("heal").samples();
+    let located = report.view(&metrics::HEAL).samples();
     let by_settings =
         located.iter().filter(|s| verb_of(report, &s.origin.occurrence) == "set-config").count();
     if answer.problem.is_none() && by_settings > 0 {
@@ -320,12 +308,10 @@ pub(super) fn partition(report: &Report) -> Answer<'_> {
 
 /// Returns the delivery time of Serf user events.
 pub(super) fn event(report: &Report) -> Answer<'_> {
-    let mut answer =
-        Timing::spread("User event", "event.t100", "user event", "incomplete user event")
-            .answer_with_half(report);
-    let late = count(report, "event.pushpull");
+    let mut answer = Timing::spread(&metrics::EVENT_T100, "user event")
+        .answer_with_half(report, &metrics::EVENT_T50);
+    let late = count(report, &metrics::EVENT_PUSHPULL);
     if late > 0 {
-        answer.subject = "User event";
         answer.sentences.push(format!("deliveries by push/pull sync: {}", number(late)));
     }
     answer
@@ -333,8 +319,8 @@ pub(super) fn event(report: &Report) -> Answer<'_> {
 
 /// Returns the delivery time of Serf queries, and how many acks and responses arrived in time.
 pub(super) fn query(report: &Report) -> [Answer<'_>; 3] {
-    let replies = |subject, noun, [metric, late, missing]: [&'static str; 3]| {
-        let [in_time, too_late, lost] = [metric, late, missing].map(|name| count(report, name));
+    let replies = |[metric, late, missing]: [&'static Metric; 3]| {
+        let [in_time, too_late, lost] = [metric, late, missing].map(|metric| count(report, metric));
         let expected = in_time + too_late + lost;
         if expected == 0 {
             return Answer::default();
@@ -344,52 +330,41 @@ pub(super) fn query(report: &Report) -> [Answer<'_>; 3] {
             text += &format!(" ({} late, {} missing)", number(too_late), number(lost));
         }
         let metric = if too_late > 0 { late } else { missing };
-        Answer::new(subject, metric, text).with_problem(too_late + lost, noun)
+        Answer::counted(metric, too_late + lost, text)
     };
     [
-        Timing::spread("Query", "query.t100", "query", "incomplete query").answer(report),
-        replies(
-            "Query acks",
-            "late or missing ack",
-            ["query.acks", "query.acks.late", "query.acks.missing"],
-        ),
-        replies(
-            "Query responses",
-            "late or missing response",
-            ["query.responses", "query.responses.late", "query.responses.missing"],
-        ),
+        Timing::spread(&metrics::QUERY_T100, "query").answer(report),
+        replies([&metrics::QUERY_ACKS, &metrics::QUERY_ACKS_LATE, &metrics::QUERY_ACKS_MISSING]),
+        replies([
+            &metrics::QUERY_RESPONSES,
+            &metrics::QUERY_RESPONSES_LATE,
+            &metrics::QUERY_RESPONSES_MISSING,
+        ]),
     ]
 }
 
 /// Returns the time that each run's slowest change takes until all views are correct and stay
 /// correct.
 pub(super) fn convergence(report: &Report) -> Answer<'_> {
-    let timing = Timing {
-        subject: CONVERGENCE_TIME,
-        metric: "convergence",
-        noun: "run",
-        failure: "unconverged run",
-        note: "for the slowest change to settle",
-        never: "never converged: views are wrong or split at the end",
-    };
-    timing.answer(report)
+    Timing::new(&metrics::CONVERGENCE, "run", "for the slowest change to settle").answer(report)
 }
 
 /// Returns whether convergence failed, or took longer than the other times suggest.
 pub(super) fn is_convergence_notable(report: &Report) -> bool {
     const SECOND: u64 = 1_000_000_000;
-    let convergence = samples(report, "convergence");
+    let convergence = samples(report, &metrics::CONVERGENCE);
     // For nodes that start together, these metrics only show when the rest of the cluster saw them.
     // Their own views can take much longer.
-    let others = ["detection.all", "dissemination.t100", "heal"].map(|name| samples(report, name));
+    let others = [&metrics::DETECTION_ALL, &metrics::DISSEMINATION_T100, &metrics::HEAL]
+        .map(|metric| samples(report, metric));
     let others = others.iter().filter(|times| times.count() > 0);
     let longest = others.map(|times| times.max().unwrap_or(u64::MAX).saturating_add(SECOND)).max();
     convergence.missing() > 0 || convergence.max().is_some_and(|max| max > longest.unwrap_or(0))
 }
 
 /// Returns the samples of a trend, pooled over all runs.
-pub(super) fn samples(report: &Report, name: &str) -> Samples {
-    report.metric(name).sorted().clone()
+pub(super) fn samples(report: &Report, metric: &'static Metric) -> Samples {
+    report.view(metric).sorted().clone()
 }
 
 /// Formats a time briefly.

@@ -1,6 +1,9 @@
 //! Results that count problems, each with its individual cases.
 
-use wavetank_sim_core::{metrics::metric, outcome::Unit};
+use wavetank_sim_core::{
+    metrics::{self, Cases, METRICS, Metric},
+    outcome::{MetricKind, Unit},
+};
 
 use super::{
     Answer, FALSE_POSITIVE_RATE, Tone, TroubleCases, cases, count, counter, number,
@@ -11,269 +14,96 @@ use crate::{
     units::{at_most_of_runs, brief, plural},
 };
 
-/// The wording for a counter of problems.
-#[derive(Clone, Copy)]
-struct Problem {
-    metric: &'static str,
-    subject: &'static str,
-    /// The singular name, for the verdict.
-    noun: &'static str,
-    /// A description of one occurrence.
-    meaning: &'static str,
-}
-
-const MERGE: Problem = Problem {
-    metric: "foreign_members",
-    subject: "Clusters merged",
-    noun: "foreign member",
-    meaning: "a node joined the member list of a separate cluster",
-};
-
-const PARTITION_DEATHS: Problem = Problem {
-    metric: "partition_deaths",
-    subject: "Partition deaths",
-    noun: "partition death",
-    meaning: "a running node was declared dead in a partition",
-};
-
-const POST_PARTITION: Problem = Problem {
-    metric: "stale_deaths.records",
-    subject: "Post-partition",
-    noun: "post-partition false positive",
-    meaning: "false positives after a partition or restart",
-};
-
-const QUORUM: Problem = Problem {
-    metric: "ring.quorum_lost",
-    subject: "Write quorum lost",
-    noun: "write quorum failure",
-    meaning: "too few healthy ring instances for some writes",
-};
-
-/// Problems whose individual cases are not recorded.
-const WITHOUT_CASES: [Problem; 7] = [
-    Problem {
-        metric: "notifications.missed",
-        subject: "Lost alerts",
-        noun: "lost alert",
-        meaning: "an alert group triggered no notification",
-    },
-    Problem {
-        metric: "notifications.silenced",
-        subject: "Ignored silences",
-        noun: "ignored silence",
-        meaning: "a notification was sent despite a silence",
-    },
-    Problem {
-        metric: "ring.unhealthy",
-        subject: "Falsely unhealthy",
-        noun: "falsely unhealthy instance",
-        meaning: "a node saw a running instance as unhealthy",
-    },
-    Problem {
-        metric: "ring.dropped",
-        subject: "Dropped packets",
-        noun: "dropped ring packet",
-        meaning: "all of a node's writers were busy",
-    },
-    Problem {
-        metric: "queue.dropped",
-        subject: "Dropped gossip",
-        noun: "dropped gossip message",
-        meaning: "a node's handoff queue was full",
-    },
-    Problem {
-        metric: "messages.dropped",
-        subject: "Dropped messages",
-        noun: "dropped message",
-        meaning: "an application queue was full",
-    },
-    Problem {
-        metric: "queue.pruned",
-        subject: "Pruned messages",
-        noun: "pruned Serf message",
-        meaning: "a Serf queue exceeded its limit",
-    },
-];
-
-/// Problems whose individual cases are recorded.
-const WITH_CASES: [Problem; 14] = [
-    Problem {
-        metric: "ring.gone",
-        subject: "Leftover instances",
-        noun: "leftover ring instance",
-        meaning: "a stopped instance was still in the ring at the end",
-    },
-    Problem {
-        metric: "missed",
-        subject: "Missed updates",
-        noun: "missed update",
-        meaning: "a node did not receive an update in time",
-    },
-    Problem {
-        metric: "event.missed",
-        subject: "Missed events",
-        noun: "missed event",
-        meaning: "a node did not receive an event in time",
-    },
-    Problem {
-        metric: "query.missed",
-        subject: "Missed queries",
-        noun: "missed query",
-        meaning: "a node did not receive a query in time",
-    },
-    Problem {
-        metric: "broadcast.missed",
-        subject: "Missed broadcasts",
-        noun: "missed broadcast",
-        meaning: "a node did not receive a broadcast in time",
-    },
-    Problem {
-        metric: "direct.missed",
-        subject: "Lost messages",
-        noun: "lost message",
-        meaning: "a node did not receive a direct message in time",
-    },
-    Problem {
-        metric: "silences.missed",
-        subject: "Missed silences",
-        noun: "missed silence",
-        meaning: "a node did not receive a silence in time",
-    },
-    Problem {
-        metric: "ring.missed",
-        subject: "Missed ring changes",
-        noun: "missed ring change",
-        meaning: "a node did not receive a ring change in time",
-    },
-    Problem {
-        metric: "endpoints.missed",
-        subject: "Missed containers",
-        noun: "missed container",
-        meaning: "a node did not learn of a container in time",
-    },
-    Problem {
-        metric: "endpoints.stale",
-        subject: "Stale DNS",
-        noun: "stale DNS record",
-        meaning: "container gone or unreachable",
-    },
-    Problem {
-        metric: "endpoints.lost",
-        subject: "Missing from DNS",
-        noun: "missing DNS record",
-        meaning: "running container",
-    },
-    Problem {
-        metric: "left_as_failed",
-        subject: "Missed leaves",
-        noun: "missed leave",
-        meaning: "a node recorded a graceful leave as a failure",
-    },
-    Problem {
-        metric: "stuck_leaving",
-        subject: "Stuck leaving",
-        noun: "stuck leave",
-        meaning: "a running node was still marked leaving at the end",
-    },
-    Problem {
-        metric: "name_conflicts",
-        subject: "Name conflicts",
-        noun: "name conflict",
-        meaning: "alive message rejected: name in use at another address",
-    },
-];
-
 /// Returns the metric under which the cases of `metric` are recorded.
-pub(super) fn case_metric(metric: &str) -> &str {
-    match metric {
-        "false_positives.records"
-        | "false_positives.records.healthy_member"
-        | "false_positives.records.unimpaired"
-        | "resurrections" => FALSE_POSITIVES,
-        other => other,
-    }
+pub(super) fn case_metric(metric: &'static Metric) -> &'static Metric {
+    let is_shared =
+        metric.topic == metrics::FALSE_POSITIVES.topic || metric == &metrics::RESURRECTIONS;
+    if is_shared { &metrics::FALSE_POSITIVES } else { metric }
 }
 
-const FALSE_POSITIVES: &str = "false_positives.episodes";
-
-/// Returns the false-positive count and rate, and one result for each problem that occurred.
-pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
-    let mut answers = vec![
-        false_positives(report),
-        false_positive_rate(report),
-        QUORUM.answer(report),
-        PARTITION_DEATHS.answer(report),
-        POST_PARTITION.answer(report),
-        flapping(report),
-        pruned(report),
-    ];
-    answers.extend(WITHOUT_CASES.map(|problem| Answer { trouble: None, ..problem.answer(report) }));
-    answers.extend(WITH_CASES.map(|problem| problem.answer(report)));
+/// Returns the false-positive count and rate, and one result for each problem counter that is not
+/// zero and has no row in `earlier`.
+pub(super) fn all<'a>(report: &'a Report, earlier: &[Answer<'_>]) -> Vec<Answer<'a>> {
+    let mut answers = vec![false_positives(report), false_positive_rate(report)];
+    let mut counters = METRICS.clone();
+    counters.retain(|metric| {
+        let has_row = |answer: &Answer<'_>| {
+            answer.subject == metric.problem().label
+                && answer.metric.is_some_and(|other| other.topic == metric.topic)
+        };
+        metric.kind == MetricKind::Counter
+            && metric.is_problem()
+            && !earlier.iter().chain(&answers).any(has_row)
+    });
+    counters.sort_by_key(|metric| metric.topic);
+    answers.extend(counters.into_iter().map(|metric| answer(report, metric)));
     answers
 }
 
-impl Problem {
-    /// Returns the result, which is empty if the problem never occurred.
-    fn answer(self, report: &Report) -> Answer<'_> {
-        let count = count(report, self.metric);
-        if count == 0 {
-            return Answer::default();
-        }
-        let mut text = format!("{} ({})", number(count), self.meaning);
-        let time = metric(&format!("{}.time", self.metric));
-        if let Some(time) = time.and_then(|m| median_and_max(&samples(report, m.name), "to fix")) {
-            text += &format!("; {time}");
-        }
-        with_cases(Answer::new(self.subject, self.metric, text), report, self.noun)
+/// Returns the result for a problem counter, which is empty if the problem never occurred.
+pub(super) fn answer<'a>(report: &'a Report, metric: &'static Metric) -> Answer<'a> {
+    let count = count(report, metric);
+    if count == 0 || metric == &metrics::RESURRECTIONS && !is_flapping(report) {
+        return Answer::default();
     }
+    let is_single_peer = || {
+        counter(report, &metrics::SILENCES).is_some()
+            && report.scenario.facts.get("nodes").is_some_and(|nodes| nodes == "1")
+    };
+    let advice = if metric == &metrics::MESSAGES_PRUNED && is_single_peer() {
+        "; a single peer should turn clustering off with --cluster.listen-address=\"\""
+    } else {
+        ""
+    };
+    let mut text = format!("{} ({}{advice})", number(count), metric.problem().meaning);
+    let time = metrics::ENDPOINT_ERRORS.iter().find(|[counter, _]| *counter == metric);
+    if let Some(time) = time.and_then(|[_, time]| median_and_max(&samples(report, time), "to fix"))
+    {
+        text += &format!("; {time}");
+    }
+    with_cases(report, metric, text)
 }
 
-/// Marks a result as a problem and attaches its cases, unless its counter is 0.
-fn with_cases<'a>(answer: Answer<'a>, report: &'a Report, noun: &'static str) -> Answer<'a> {
-    let count = count(report, answer.metric);
+/// Returns the result for a problem counter with its cases. The result is good if the counter is 0.
+fn with_cases<'a>(report: &'a Report, metric: &'static Metric, text: String) -> Answer<'a> {
+    let (count, problem) = (count(report, metric), metric.problem());
+    let answer = Answer::counted(metric, count, text);
     if count == 0 {
         return Answer { tone: Tone::Good, ..answer };
     }
-    let cases = cases::find(report, answer.metric);
-    // These metrics count each case once. The others count each observer.
-    let once = [
-        FALSE_POSITIVES,
-        MERGE.metric,
-        PARTITION_DEATHS.metric,
-        "left_as_failed",
-        "stuck_leaving",
-        "ring.gone",
-        QUORUM.metric,
-    ]
-    .contains(&answer.metric);
-    let listed: u64 = cases.iter().map(|c| if once { 1 } else { c.incident.count }).sum();
+    let cases = cases::find(report, metric);
+    let listed: u64 = match problem.cases {
+        Cases::Unlisted => return answer,
+        Cases::PerIncident => cases.len() as u64,
+        Cases::PerObserver => cases.iter().map(|case| case.incident.count).sum(),
+    };
     // Reports without case lists, such as the points of a sweep, have no unlisted cases either.
     let unlisted: u64 = report.runs.iter().map(|run| run.unlisted.troubles).sum();
     let unlisted = unlisted.min(count.saturating_sub(listed));
-    Answer { trouble: Some(TroubleCases { noun, cases, unlisted }), ..answer }
-        .with_problem(count, noun)
+    Answer { trouble: Some(TroubleCases { noun: problem.noun, cases, unlisted }), ..answer }
 }
 
 fn false_positives(report: &Report) -> Answer<'_> {
-    let Some(c) = counter(report, FALSE_POSITIVES) else { return Answer::default() };
+    let Some(c) = counter(report, &metrics::FALSE_POSITIVES) else { return Answer::default() };
     let exposure = plural(brief(c.exposure_node_hours, Unit::Count), "node-hour");
     let text =
         format!("{} in {exposure}{}", number(c.count), false_positive_scope(report, c.count));
-    let mut answer = Answer::new("False positives", FALSE_POSITIVES, text);
+    let mut answer = with_cases(report, &metrics::FALSE_POSITIVES, text);
     answer.sentences.extend(impaired(report));
-    let refuted = count(report, "refutations");
+    let refuted = count(report, &metrics::REFUTATIONS);
     if refuted > 0 {
         answer.sentences.push(format!("refuted suspicions: {}", number(refuted)));
     }
-    with_cases(answer, report, "false positive")
+    answer
 }
 
 /// Returns the false positives per node-hour with a 95% confidence interval. The result is never
 /// empty.
 fn false_positive_rate(report: &Report) -> Answer<'_> {
-    let answer = |text| Answer::new(FALSE_POSITIVE_RATE, FALSE_POSITIVES, text);
-    let Some(c) = counter(report, FALSE_POSITIVES).filter(|c| c.exposure_node_hours > 0.0) else {
+    let answer = |text| Answer::new(FALSE_POSITIVE_RATE, Some(&metrics::FALSE_POSITIVES), text);
+    let Some(c) =
+        counter(report, &metrics::FALSE_POSITIVES).filter(|c| c.exposure_node_hours > 0.0)
+    else {
         return answer("not measured".to_owned());
     };
     let rate = |rate: f64| brief(rate.max(0.0), Unit::Count);
@@ -287,54 +117,33 @@ fn false_positive_rate(report: &Report) -> Answer<'_> {
     answer(format!("{} per node-hour{interval}", rate(c.rate_per_node_hour)))
 }
 
-/// Reports how often permanently partitioned nodes were marked dead and then alive again, as happens
+/// Returns whether permanently partitioned nodes were marked dead and then alive again, as happens
 /// behind a firewall that blocks inbound traffic. Neither the false-positive metrics nor `heal` show
 /// this.
-fn flapping(report: &Report) -> Answer<'_> {
+fn is_flapping(report: &Report) -> bool {
     let counted_deaths =
-        count(report, "false_positives.records") + count(report, "stale_deaths.records");
-    let resurrections = count(report, "resurrections");
-    let is_cut = count(report, "packets.cut") > 0 && samples(report, "heal").count() == 0;
-    if !is_cut || resurrections <= counted_deaths {
-        return Answer::default();
-    }
-    let text = format!("{} (a node was marked dead, then alive again)", number(resurrections));
-    Answer::new("Flapping", "resurrections", text).with_problem(resurrections, "flap")
+        count(report, &metrics::FALSE_POSITIVES_RECORDS) + count(report, &metrics::STALE_DEATHS);
+    let resurrections = count(report, &metrics::RESURRECTIONS);
+    let is_cut =
+        count(report, &metrics::PACKETS_CUT) > 0 && samples(report, &metrics::HEAL).count() == 0;
+    is_cut && resurrections > counted_deaths
 }
 
 /// Reports a merge of separate clusters, which causes most other problems of its run.
 pub(super) fn merge(report: &Report) -> Answer<'_> {
-    let answer = MERGE.answer(report);
+    let answer = answer(report, &metrics::FOREIGN_MEMBERS);
     let problem = answer.problem.as_ref().map(|_| "separate clusters merged".to_owned());
     Answer { problem, ..answer }
-}
-
-/// Reports application broadcasts that were dropped from an overlong queue.
-fn pruned(report: &Report) -> Answer<'_> {
-    let is_single_peer = report.metrics.contains_key("silences")
-        && report.scenario.facts.get("nodes").is_some_and(|nodes| nodes == "1");
-    let problem = Problem {
-        metric: "messages.pruned",
-        subject: "Dropped broadcasts",
-        noun: "dropped broadcast",
-        meaning: if is_single_peer {
-            "the queue exceeded its limit; a single peer should turn clustering off with \
-             --cluster.listen-address=\"\""
-        } else {
-            "the queue exceeded its limit"
-        },
-    };
-    Answer { trouble: None, ..problem.answer(report) }
 }
 
 /// Returns a remark on what the false-positive count covers. A partitioned node is
 /// indistinguishable from a dead one, so marking it dead does not count.
 fn false_positive_scope(report: &Report, false_positives: u64) -> &'static str {
-    if count(report, PARTITION_DEATHS.metric) > 0 {
+    if count(report, &metrics::PARTITION_DEATHS) > 0 {
         " (excludes partitioned nodes)"
     } else if false_positives > 0 {
         " (a running node was declared dead)"
-    } else if count(report, POST_PARTITION.metric) > 0 {
+    } else if count(report, &metrics::STALE_DEATHS) > 0 {
         " (excludes post-partition cases)"
     } else {
         ""
@@ -343,8 +152,8 @@ fn false_positive_scope(report: &Report, false_positives: u64) -> &'static str {
 
 /// Describes the false positives that involved an impaired node, which say less about the settings.
 fn impaired(report: &Report) -> Option<String> {
-    let all = count(report, "false_positives.records");
-    let impaired = all.saturating_sub(count(report, "false_positives.records.unimpaired"));
+    let all = count(report, &metrics::FALSE_POSITIVES_RECORDS);
+    let impaired = all.saturating_sub(count(report, &metrics::FALSE_POSITIVES_UNIMPAIRED));
     (impaired > 0).then(|| {
         let (some, all) = (number(impaired), number(all));
         format!(

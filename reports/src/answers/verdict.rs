@@ -49,7 +49,10 @@ impl Verdict {
         };
         let warnings = answers
             .iter()
-            .filter(|a| a.tone == Tone::Bad && !failed.iter().any(|t| t.metric == a.metric))
+            .filter(|a| {
+                a.tone == Tone::Bad
+                    && !failed.iter().any(|t| a.metric.is_some_and(|m| m.name == t.metric))
+            })
             .map(|a| a.problem.clone().unwrap_or_else(|| uncapitalized(a.subject)));
         Self { tone, outcome, cause, warnings: warnings.collect() }
     }

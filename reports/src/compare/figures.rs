@@ -1,8 +1,8 @@
 //! Selects the metrics to compare and checks regression conditions.
 
 use wavetank_sim_core::{
-    metrics::{METRICS, metric, suggestion},
-    outcome::{Metric, MetricKind},
+    metrics::{self, METRICS, Metric, metric, suggestion},
+    outcome::MetricKind,
     threshold::Aggregate,
 };
 
@@ -10,21 +10,17 @@ use super::{
     CompareOptions, ConditionResult, FigureComparison, SIGNIFICANCE, Verdict, test::Sides,
 };
 use crate::{
-    report::{self, Figure, MEDIAN, MetricView, Report, Run, RunMetric},
+    report::{self, Figure, MEDIAN, MetricView, Report, Run},
     scorecard,
-    vocabulary::usual_figures,
 };
-
-/// Counters that are shown even if they are zero on both sides.
-const INFORMATIVE_ZEROS: [&str; 2] = ["false_positives.episodes", "missed"];
-
-/// Trends whose missing samples are not tracked by any counter.
-const TRENDS_WITHOUT_MISSED_COUNTER: [&str; 2] = ["heal", "reconnect.time"];
 
 /// Returns the default metrics for two reports: the scorecard, the standard set and every metric
 /// with a threshold. Most counters that are zero on both sides are omitted.
 pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
-    let mut figures: Vec<Figure> = usual_figures().collect();
+    let declared = |&metric: &&'static Metric| {
+        metric.aggregates.iter().map(move |&aggregate| Figure { metric, aggregate })
+    };
+    let mut figures: Vec<Figure> = METRICS.iter().flat_map(declared).collect();
     figures.retain(|f| is_informative(f.metric, a, b) && has(a, f.metric) && has(b, f.metric));
     for figure in scorecard::figures(&[a, b]) {
         if !figures.contains(&figure) {
@@ -42,12 +38,11 @@ pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
             figures.push(figure);
         }
     }
-    for trend in TRENDS_WITHOUT_MISSED_COUNTER.into_iter().filter_map(metric) {
+    for trend in [&metrics::HEAL, &metrics::RECONNECT_TIME] {
         let slowest = max_if_missing_is_hidden(&figures, trend, [a, b]);
         figures.extend(slowest);
     }
-    let place = |f: &Figure| METRICS.iter().position(|m| m.name == f.metric.name);
-    figures.sort_by_key(place);
+    figures.sort_by_key(|figure| figure.metric.position());
     figures
 }
 
@@ -60,12 +55,11 @@ fn canonical(aggregate: Aggregate) -> Aggregate {
     }
 }
 
-fn is_informative(metric: &Metric, a: &Report, b: &Report) -> bool {
-    let is_zero =
-        |run: &Run| matches!(run.metrics.get(metric.name), Some(RunMetric::Count(0)) | None);
+fn is_informative(metric: &'static Metric, a: &Report, b: &Report) -> bool {
+    let is_zero = |run: &Run| run.count(metric).unwrap_or(0) == 0;
     metric.kind != MetricKind::Counter
-        || INFORMATIVE_ZEROS.contains(&metric.name)
-            && [a, b].iter().any(|side| side.metric(metric.name).why_no_data().is_none())
+        || scorecard::lists_zero(metric)
+            && [a, b].iter().any(|side| side.view(metric).why_no_data().is_none())
         || !a.runs.iter().chain(&b.runs).all(is_zero)
 }
 

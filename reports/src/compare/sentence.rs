@@ -1,12 +1,13 @@
 //! Selects the rows of a comparison's table and derives the conclusion from those rows.
 
+use wavetank_sim_core::metrics::MetricRole;
+
 use super::{Comparison, FigureComparison, SettingDifference, Verdict, words};
 use crate::{
     keys,
     report::{Figure, ThresholdVerdict},
     scorecard::{self, LARGE},
     terminal::Tone,
-    vocabulary::{is_primary_outcome, priority, topic},
 };
 
 /// The maximum number of changed settings named in a sentence.
@@ -29,13 +30,15 @@ pub(super) fn select_rows(
             || thresholds.iter().any(|t| t.threshold().is_some_and(|t| row.spec == (&t).into()));
     }
     let mut others: Vec<usize> = (0..rows.len()).filter(|&i| !rows[i].shown).collect();
-    others.sort_by_key(|&i| priority(&rows[i].spec));
+    // The largest change of each topic comes first.
+    let size = |i: usize| libm::fabs(libm::log(rows[i].change().factor()));
+    others.sort_by(|&i, &j| size(j).total_cmp(&size(i)));
     for i in others {
         let row = &rows[i];
         let is_notable = row.verdict == Verdict::Better || row.is_regression();
         let says_the_same = |other: &FigureComparison| {
             other.shown
-                && topic(&other.spec) == topic(&row.spec)
+                && other.spec.metric.topic == row.spec.metric.topic
                 && if row.is_regression() {
                     // A metric that goes to "never" is worse than one that only gets slower.
                     other.is_regression()
@@ -45,8 +48,9 @@ pub(super) fn select_rows(
                     other.verdict == row.verdict
                 }
         };
-        rows[i].shown =
-            is_notable && is_primary_outcome(&row.spec) && !rows.iter().any(says_the_same);
+        rows[i].shown = is_notable
+            && row.spec.metric.role != MetricRole::Diagnostic
+            && !rows.iter().any(says_the_same);
     }
 }
 

@@ -8,7 +8,7 @@
 //! | infinite percentiles | permutation test on the fraction of missing samples |
 
 use wavetank_sim_core::{
-    outcome::{Metric, MetricKind},
+    outcome::MetricKind,
     threshold::{Aggregate, Percent},
 };
 
@@ -137,10 +137,6 @@ fn count(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult)
 }
 
 fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
-    let count_of = |run: &Run, metric: &Metric| match run.metrics.get(metric.name) {
-        Some(RunMetric::Count(count)) => Some(*count),
-        _ => None,
-    };
     // A run's count and its denominator.
     let counted = |run: &Run| {
         let weight = match figure.aggregate {
@@ -148,7 +144,7 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
             Aggregate::Share => run.part_and_whole(figure.metric)?.1 as f64,
             _ => 1.0,
         };
-        Some((count_of(run, figure.metric)?, weight))
+        Some((run.count(figure.metric)?, weight))
     };
     let has_events = sides.runs.map(|runs| runs.iter().filter_map(|r| counted(r)).any(|c| c.0 > 0));
     if has_events == [false; 2] {

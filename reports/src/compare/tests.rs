@@ -1,12 +1,13 @@
 use expect_test::expect;
 use wavetank_protocol::rng::{Rng, chacha};
 use wavetank_sim_core::{
+    metrics,
     outcome::{Counter, Gauge, Outcome, PerformedEntry, Sample},
     threshold::Threshold,
 };
 
 use super::*;
-use crate::{format::RenderOptions, report::ScenarioInfo, vocabulary};
+use crate::{format::RenderOptions, report::ScenarioInfo};
 
 const SECOND: f64 = 1e9;
 
@@ -21,7 +22,7 @@ struct Made {
 
 fn outcome(seed: u64, made: &Made, digest: &str) -> Outcome {
     let sample = |&seconds: &f64| Sample {
-        metric: "detection.all",
+        metric: &metrics::DETECTION_ALL,
         occurrence: "crash".into(),
         subject: "a".into(),
         observer: String::new(),
@@ -37,9 +38,9 @@ fn outcome(seed: u64, made: &Made, digest: &str) -> Outcome {
         exposure: 3_600_000_000_000,
         happened: vec![],
         samples: made.detection.iter().map(sample).collect(),
-        counters: vec![Counter { metric: "false_positives.episodes", count: made.false_positives }],
+        counters: vec![Counter { metric: &metrics::FALSE_POSITIVES, count: made.false_positives }],
         gauges: vec![Gauge {
-            metric: "bandwidth.node",
+            metric: &metrics::BANDWIDTH_NODE,
             count: 1,
             sum: level,
             min: level,
@@ -400,7 +401,7 @@ fn fractions_are_compared_as_fractions_rather_than_counts() {
     let side = |late: u64, all: u64| {
         let one = |seed| {
             let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
-            let counters = [("silences.late", late + seed % 2), ("silences", all)];
+            let counters = [(&metrics::SILENCES_LATE, late + seed % 2), (&metrics::SILENCES, all)];
             let counters = counters.map(|(metric, count)| Counter { metric, count }).to_vec();
             Outcome { counters, ..outcome(seed, &made, "") }
         };
@@ -424,7 +425,7 @@ fn more_members_do_not_make_late_silences_look_fewer() {
     let side = |exposure| {
         let one = |seed| {
             let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
-            let counters = [("silences.late", 20 + seed % 2), ("silences", 100)];
+            let counters = [(&metrics::SILENCES_LATE, 20 + seed % 2), (&metrics::SILENCES, 100)];
             let counters = counters.map(|(metric, count)| Counter { metric, count }).to_vec();
             Outcome { counters, exposure, ..outcome(seed, &made, "") }
         };
@@ -444,7 +445,7 @@ fn failed_leaves_are_not_normalized_by_cluster_size() {
     let side = |exposure| {
         let one = |seed| {
             let made = Made { detection: vec![], false_positives: 0, bandwidth: 1.0 };
-            let counters = vec![Counter { metric: "left_as_failed", count: 5 }];
+            let counters = vec![Counter { metric: &metrics::LEFT_AS_FAILED, count: 5 }];
             Outcome { counters, exposure, ..outcome(seed, &made, "") }
         };
         Report::new(ScenarioInfo::default(), (1..=20).map(one).collect(), &[])
@@ -555,7 +556,7 @@ fn unhealed_partitions_are_a_regression_even_if_the_median_is_finite() {
             let seconds = if seed <= never { 0.0 } else { others };
             let made = Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
             let mut run = outcome(seed, &made, "");
-            run.samples[0].metric = "heal";
+            run.samples[0].metric = &metrics::HEAL;
             run
         };
         Report::new(ScenarioInfo::default(), (1..=40).map(run).collect(), &[])
@@ -719,7 +720,7 @@ fn reported_problems_are_compared_by_default() {
         ("stuck_leaving", "count"),
     ] {
         let figure = Figure::parse(&format!("{metric}:{aggregate}")).expect(metric);
-        assert!(vocabulary::usual_figures().any(|usual| usual == figure), "{metric}");
+        assert!(figure.metric.aggregates.contains(&figure.aggregate), "{metric}");
     }
 }
 

@@ -110,7 +110,7 @@ fn keep_units(text: Cow<'_, str>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::{outcome::Counter, threshold::Threshold};
+    use wavetank_sim_core::{metrics, outcome::Counter, threshold::Threshold};
 
     use crate::{
         plots::{self, Inputs, PlanFacts},
@@ -156,7 +156,7 @@ mod tests {
         let page = |count| {
             let shape = synthetic::Shape { nodes: 8, runs: 1, misses: false };
             let mut outcomes = synthetic::outcomes(shape);
-            outcomes[0].counters.push(Counter { metric: "keys.failed", count });
+            outcomes[0].counters.push(Counter { metric: &metrics::KEYS_FAILED, count });
             rendered(&Report::new(ScenarioInfo::default(), outcomes, &[]))
         };
         let trouble = "<h3>Key operations</h3><p>1 of 1 failed on at least one node.</p>";

@@ -1,7 +1,7 @@
 //! Plots for delegates: message dissemination for all of them, and user events, queries, acks,
 //! queue depths, clock skew, coordinate error, reconnects and problems for Serf.
 
-use wavetank_sim_core::outcome::Unit;
+use wavetank_sim_core::{metrics, outcome::Unit};
 
 use super::{
     Inputs, MAX_ENTRY_PLOTS, Plot, SpreadCurve, ecdf,
@@ -111,18 +111,18 @@ pub(super) fn levels(inputs: &Inputs) -> Vec<Plot> {
         level("queue.event", "max event queue depth", VERMILION),
     ];
     let clocks = [
-        level("clock.member.skew", "member clock skew", BLUE),
-        level("clock.event.skew", "event clock skew", ORANGE),
-        level("clock.query.skew", "query clock skew", VERMILION),
+        level(metrics::CLOCK_MEMBER_SKEW.name, "member clock skew", BLUE),
+        level(metrics::CLOCK_EVENT_SKEW.name, "event clock skew", ORANGE),
+        level(metrics::CLOCK_QUERY_SKEW.name, "query clock skew", VERMILION),
     ];
     let troubles = [
-        level("member.flap", "flaps (cumulative)", BLUE),
-        level("left_as_failed", "leaves seen as failures (cumulative)", ORANGE),
-        level("queue.pruned", "pruned messages (cumulative)", VERMILION),
+        level(metrics::MEMBER_FLAP.name, "flaps (cumulative)", BLUE),
+        level(metrics::LEFT_AS_FAILED.name, "leaves seen as failures (cumulative)", ORANGE),
+        level(metrics::QUEUE_PRUNED.name, "pruned messages (cumulative)", VERMILION),
     ];
     let share = |curve, y, color| LevelCurve { curve, y, color, whole: false, factor: 100.0 };
     let coordinates = [
-        share("coordinate.error", "median error (%)", BLUE),
+        share(metrics::COORDINATE_ERROR.name, "median error (%)", BLUE),
         share("coordinate.error.p90", "p90 error (%)", BLUE),
     ];
     let most =
@@ -133,7 +133,10 @@ pub(super) fn levels(inputs: &Inputs) -> Vec<Plot> {
             format!("{}: {}", level.y.trim_end_matches(" (cumulative)"), inputs.peak(level.curve))
         })
         .collect();
-    let error = inputs.curve("coordinate.error").iter().filter_map(|series| series.points.last());
+    let error = inputs
+        .curve(metrics::COORDINATE_ERROR.name)
+        .iter()
+        .filter_map(|series| series.points.last());
     let error = error.map(|point| point.1).fold(0.0, f64::max);
     [
         (

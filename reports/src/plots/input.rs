@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_protocol::{Nanos, formulas::suspicion_limits};
 use wavetank_sim_core::{
+    metrics::{self, Metric},
     net::mean_loss,
     outcome::{BeliefTimeline, Incident, PerformedEntry},
     plan::{Action, Entry, PathFault, Plan, RepeatInterval},
@@ -14,8 +15,6 @@ use crate::{
     report::{Report, Run, RunMetric},
     stages::Stages,
 };
-
-const FALSE_POSITIVES: &str = "false_positives.episodes";
 
 /// More annotations than this would hide the curves.
 const MAX_COMMON_ENTRIES: usize = 12;
@@ -226,9 +225,9 @@ impl<'a> Inputs<'a> {
             roles: super::roles::Roles::new(report),
             runs: report.runs.len(),
             simulated: report.runs.iter().map(|r| r.simulated_ns).max().unwrap_or(0),
-            detection_first: samples(report, "detection.first"),
-            detection_all: samples(report, "detection.all"),
-            reconnects: samples(report, "reconnect.time"),
+            detection_first: samples(report, &metrics::DETECTION_FIRST),
+            detection_all: samples(report, &metrics::DETECTION_ALL),
+            reconnects: samples(report, &metrics::RECONNECT_TIME),
             beliefs: report.runs.first().map_or((0, &[][..]), |r| (r.seed, &r.beliefs[..])),
             false_positives: report
                 .runs
@@ -236,8 +235,7 @@ impl<'a> Inputs<'a> {
                 .map(|run| (run.seed, run.simulated_ns, held_dead(run)))
                 .collect(),
             has_unlisted_false_positives: report.runs.iter().any(|run| {
-                let count = run.metrics.get(FALSE_POSITIVES);
-                matches!(count, Some(RunMetric::Count(n)) if *n > false_positives(run).count() as u64)
+                run.count(&metrics::FALSE_POSITIVES) > Some(false_positives(run).count() as u64)
             }),
             common_entries: common_entries(report),
             ..Self::default()
@@ -304,8 +302,8 @@ impl<'a> Inputs<'a> {
     }
 }
 
-fn samples(report: &Report, metric: &str) -> Vec<Option<Nanos>> {
-    let runs = report.runs.iter().filter_map(|r| r.metrics.get(metric));
+fn samples(report: &Report, metric: &Metric) -> Vec<Option<Nanos>> {
+    let runs = report.runs.iter().filter_map(|r| r.metrics.get(metric.name));
     let mut values: Vec<_> = runs.flat_map(RunMetric::samples).collect();
     values.sort_unstable_by_key(|v| v.unwrap_or(u64::MAX));
     values
@@ -313,7 +311,7 @@ fn samples(report: &Report, metric: &str) -> Vec<Option<Nanos>> {
 
 /// Returns the false positives that a run lists.
 fn false_positives(run: &Run) -> impl Iterator<Item = &Incident> {
-    run.troubles.iter().filter(|incident| incident.metric == FALSE_POSITIVES)
+    run.troubles.iter().filter(|incident| incident.metric == metrics::FALSE_POSITIVES.name)
 }
 
 /// Returns the number of running nodes marked dead by at least one node, over time.

@@ -1,7 +1,10 @@
 //! Plots the state of each contender for a lock over time in one run, with two holders shaded.
 
 use wavetank_protocol::Nanos;
-use wavetank_sim_core::consul::LOCK_STATES;
+use wavetank_sim_core::{
+    consul::LOCK_STATES,
+    metrics::{self, Precondition},
+};
 
 use super::{
     Plot,
@@ -42,9 +45,13 @@ impl<'a> Locks<'a> {
             let overlaps = steps::nonzero(&history.overlaps, run.simulated_ns);
             Some(Self { run, history, overlaps })
         });
-        let worst = |locks: &Self, name| locks.run.worst_value(name).unwrap_or(0.0) as u64;
+        let worst = |locks: &Self, metric| locks.run.worst_value(metric).unwrap_or(0.0) as u64;
         runs.rev().max_by_key(|locks| {
-            (locks.overlap(), worst(locks, "locks.lost"), worst(locks, "locks.failover_time"))
+            (
+                locks.overlap(),
+                worst(locks, &metrics::LOCKS_LOST),
+                worst(locks, &metrics::LOCKS_FAILOVER_TIME),
+            )
         })
     }
 
@@ -57,7 +64,9 @@ impl<'a> Locks<'a> {
         let (mut sheet, end) = (Sheet::new(), self.run.simulated_ns);
         let time = duration_text(self.overlap());
         let title = match self.overlaps.last() {
-            None if !self.run.preconditions.contains("lock") => "No lock is acquired".to_owned(),
+            None if !self.run.preconditions.contains(Precondition::Lock.name()) => {
+                "No lock is acquired".to_owned()
+            }
             None => "No lock has two holders".to_owned(),
             Some(last) if last.1 == end => format!("A lock has two holders for at least {time}"),
             Some(_) => format!("A lock has two holders for {time}"),

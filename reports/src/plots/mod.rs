@@ -43,6 +43,8 @@ pub use input::{CommonEntry, ConvergenceFormula, Inputs, PlanFacts, Series, Spre
 pub use lines::{LabelledAxis, Line, Lines};
 pub use locks::Locks;
 
+use wavetank_sim_core::metrics;
+
 use crate::{
     report::{dissemination::Curves, stages::Stages},
     units::plural,
@@ -196,14 +198,14 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
     let caption = "Broadcasts waiting to be sent. A queue that does not drain means that the cluster cannot keep up.";
     let queue = [
         LevelCurve {
-            curve: "queue.depth",
+            curve: metrics::QUEUE_DEPTH.name,
             y: "mean queue depth per node",
             color: BLUE,
             whole: false,
             factor: 1.0,
         },
         LevelCurve {
-            curve: "queue.depth.max",
+            curve: metrics::QUEUE_DEPTH_MAX.name,
             y: "max queue depth on any node",
             color: BLUE,
             whole: true,
@@ -211,8 +213,10 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
         },
     ];
     if queue.iter().any(|level| inputs.is_ever_nonzero(level.curve)) {
-        let title =
-            format!("Queue depth peaks at {}", plural(inputs.peak("queue.depth.max"), "broadcast"));
+        let title = format!(
+            "Queue depth peaks at {}",
+            plural(inputs.peak(metrics::QUEUE_DEPTH_MAX.name), "broadcast")
+        );
         plots.extend(levels_plot(inputs, "queue", title, caption, &queue));
     }
     plots.extend(delegates::levels(inputs));
@@ -223,7 +227,7 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
     let caption = "Lifeguard's local health score. 0 is healthy, and each additional point slows the node's probes.";
     let health = [
         LevelCurve {
-            curve: "health.score",
+            curve: metrics::HEALTH_SCORE.name,
             y: "mean health score per node",
             color: BLUE,
             whole: false,

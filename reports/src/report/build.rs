@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use wavetank_sim_core::{
-    metrics::METRICS,
-    outcome::{self, Metric, MetricKind, Outcome, PerformedEntry, Sample, Unit},
+    metrics::{self, METRICS, Metric},
+    outcome::{self, MetricKind, Outcome, PerformedEntry, Sample, Unit},
     threshold::{Percent, Threshold},
 };
 
@@ -110,7 +110,7 @@ impl From<Outcome> for RunWithCurves {
         let mut samples: BTreeMap<&str, (Vec<Option<u64>>, Vec<Origin>)> = BTreeMap::new();
         for sample in outcome.samples {
             let Sample { metric, occurrence, subject, observer, time: time_ns, value } = sample;
-            let (values, origins) = samples.entry(metric).or_default();
+            let (values, origins) = samples.entry(metric.name).or_default();
             values.push(value);
             origins.push(Origin { occurrence, subject, observer, time_ns });
         }
@@ -133,16 +133,18 @@ impl From<Outcome> for RunWithCurves {
             real_agents: outcome.real_agents,
             ..Run::default()
         };
-        for &Metric { name, .. } in METRICS.iter() {
-            let values = if let Some(h) = outcome.histograms.iter().find(|h| h.metric == name) {
+        for &metric in METRICS.iter() {
+            let name = metric.name;
+            let values = if let Some(h) = outcome.histograms.iter().find(|h| h.metric == metric) {
                 let (missing, values) = (h.missing, h.values.clone());
                 RunMetric::Grouped(GroupedSamples { missing, values })
             } else if let Some((values, origins)) = samples.remove(name) {
                 run.origins.insert(name.to_owned(), origins);
                 RunMetric::Samples(values)
-            } else if let Some(counter) = outcome.counters.iter().find(|c| c.metric == name) {
+            } else if let Some(counter) = outcome.counters.iter().find(|c| c.metric == metric) {
                 RunMetric::Count(counter.count)
-            } else if let Some(g) = outcome.gauges.iter().find(|g| g.metric == name && g.count > 0)
+            } else if let Some(g) =
+                outcome.gauges.iter().find(|g| g.metric == metric && g.count > 0)
             {
                 let mean = g.sum / g.count as f64;
                 let level = Level { nodes: g.count, mean, min: g.min, max: g.max };
@@ -153,7 +155,6 @@ impl From<Outcome> for RunWithCurves {
             };
             run.metrics.insert(name.to_owned(), values);
         }
-        debug_assert!(samples.is_empty(), "samples of metrics not in the catalogue: {samples:?}");
         let curves = outcome.curves.into_iter().map(|curve| {
             let outcome::Curve { curve, occurrence, subject, at: at_ns, members, points } = curve;
             let seed = outcome.seed;
@@ -211,7 +212,8 @@ fn trend_notes(view: &MetricView<'_>) -> Vec<String> {
     }
     if view.sorted().missing() > 0 {
         // Acks and responses are missing when the query has timed out, not at the end of the run.
-        let answers = ["query.ack.time", "query.response.time"].contains(&view.metric().name);
+        let answers =
+            [&metrics::QUERY_ACK_TIME, &metrics::QUERY_RESPONSE_TIME].contains(&view.metric());
         let missing = view.sorted().missing();
         notes.push(if answers {
             format!("{missing} of {n} late or missing (counted as infinite)")

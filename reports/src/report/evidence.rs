@@ -4,8 +4,8 @@
 //! precondition occurred, and one of its expectations was met or missed.
 
 use wavetank_sim_core::{
-    expectation::{Family, Tally},
-    metrics::{FAMILIES, PRECONDITIONS},
+    expectation::Tally,
+    metrics::{self, FAMILIES, Family},
     outcome::{MetricKind, Unit},
 };
 
@@ -22,12 +22,12 @@ pub struct Expectations(pub Vec<(&'static Family, Tally)>);
 impl Expectations {
     /// Sums the expectations of all families.
     pub fn of(runs: &[Run]) -> Self {
-        Self::of_families(&runs.iter(), FAMILIES.iter())
+        Self::of_families(&runs.iter(), FAMILIES)
     }
 
     fn of_families<'a>(
         runs: &(impl Iterator<Item = &'a Run> + Clone),
-        families: impl Iterator<Item = &'static Family>,
+        families: &[&'static Family],
     ) -> Self {
         let sum = |family: &'static Family| {
             let mut total = Tally::default();
@@ -36,7 +36,7 @@ impl Expectations {
             }
             (total.expected > 0).then_some((family, total))
         };
-        Self(families.filter_map(sum).collect())
+        Self(families.iter().copied().filter_map(sum).collect())
     }
 
     /// Lists the pending expectations, as in `notifications: 20`. Returns `None` if there are none.
@@ -88,17 +88,16 @@ impl MetricView<'_> {
         if self.runs().all(|run| run.exposure_node_hours <= 0.0) {
             return Some("no node ran".to_owned());
         }
-        let unmet = PRECONDITIONS.iter().find(|needed| {
-            needed.metrics.contains(&metric.name)
-                && !self.runs().any(|run| run.preconditions.contains(needed.name))
-        });
+        let unmet = metric
+            .precondition
+            .filter(|needed| !self.runs().any(|run| run.preconditions.contains(needed.name())));
         let is_share_of_nothing = || {
             let mut wholes = self.runs().filter_map(|run| run.part_and_whole(metric)).peekable();
             wholes.peek().is_some() && wholes.all(|(_, whole)| whole == 0)
         };
         self.why_undecided().or_else(|| {
             let why = match (unmet, metric.kind) {
-                (Some(needed), _) => needed.unmet,
+                (Some(needed), _) => needed.unmet(),
                 (_, MetricKind::Trend) => "the event that this metric times never occurred",
                 (_, MetricKind::Counter) if is_share_of_nothing() => "nothing was sent",
                 (_, MetricKind::Counter) if self.run_count() > 0 => return None,
@@ -110,12 +109,7 @@ impl MetricView<'_> {
 
     /// Returns the expectations behind this metric.
     pub(crate) fn expectations(&self) -> Expectations {
-        Expectations::of_families(&self.runs(), self.families())
-    }
-
-    fn families(&self) -> impl Iterator<Item = &'static Family> {
-        let name = self.metric().name;
-        FAMILIES.iter().filter(move |f| f.metrics.contains(&name) || name.starts_with(f.times))
+        Expectations::of_families(&self.runs(), self.metric().families)
     }
 
     /// Explains why none of the metric's expectations was met or missed. Returns `None` if one was,
@@ -135,13 +129,13 @@ impl MetricView<'_> {
             }
             (Some(only), None) | (None, Some(only)) => Some(format!("everything was {only}")),
             (None, None) => {
-                let name = self.metric().name;
-                if PRECONDITIONS.iter().any(|needed| needed.metrics.contains(&name)) {
+                let metric = self.metric();
+                if metric.precondition.is_some() {
                     return None;
-                } else if name == "locks.failover_time" {
+                } else if metric == &metrics::LOCKS_FAILOVER_TIME {
                     return Some("no holder failed or released its lock".to_owned());
                 }
-                let sources = join(self.families().map(|f| f.source.to_owned()), ", ")?;
+                let sources = join(metric.families.iter().map(|f| f.source.to_owned()), ", ")?;
                 Some(format!("the timeline has no {sources} with a recipient"))
             }
         }
@@ -151,21 +145,22 @@ impl MetricView<'_> {
 #[cfg(test)]
 mod tests {
     use wavetank_sim_core::{
-        metrics::metric,
+        metrics::{METRICS, Metric},
         outcome::{Counter, Outcome},
+        threshold::Aggregate,
     };
 
     use super::*;
     use crate::{Figure, Report, ScenarioInfo};
 
     /// Returns the note of `METRIC: count == 0` on a counter of zero, or `None` if it passes.
-    fn failure(metric: &'static str, change: impl Fn(&mut Outcome)) -> Option<String> {
+    fn failure(metric: &'static Metric, change: impl Fn(&mut Outcome)) -> Option<String> {
         let counters = vec![Counter { metric, count: 0 }];
         let mut outcome = Outcome { exposure: 1, counters, ..Outcome::default() };
         change(&mut outcome);
         let report = Report::new(ScenarioInfo::default(), vec![outcome], &[]);
-        let verdict = report.judge(metric, "count == 0").expect("the threshold is valid");
-        let figure = Figure::parse(&format!("{metric}:rate")).expect("the metric is valid");
+        let verdict = report.judge(metric.name, "count == 0").expect("the threshold is valid");
+        let figure = Figure::new(metric, Aggregate::Rate);
         assert_eq!(figure.value(&report), verdict.passed.then_some(0.0));
         assert_eq!(verdict.found(), if verdict.passed { "0" } else { NO_DATA });
         (!verdict.passed).then_some(verdict.note)
@@ -174,12 +169,11 @@ mod tests {
     #[test]
     fn a_zero_is_data_only_if_an_expectation_was_decided() {
         let none = Tally { expected: 2, ..Tally::default() };
-        for family in FAMILIES.iter() {
+        for &metric in METRICS.iter().filter(|metric| metric.kind == MetricKind::Counter) {
             // The next test covers the metrics for which a precondition is enough.
-            let has_precondition = |name| PRECONDITIONS.iter().any(|p| p.metrics.contains(name));
-            for &name in family.metrics.iter().filter(|name| !has_precondition(name)) {
-                assert!(metric(name).is_some(), "{name}");
-                let with = |tally| failure(name, |run| run.add_expectations(family.name, tally));
+            for &family in metric.families.iter().filter(|_| metric.precondition.is_none()) {
+                let name = metric.name;
+                let with = |tally| failure(metric, |run| run.add_expectations(family, tally));
                 assert_eq!(with(Tally { met: 1, pending: 1, ..none }), None);
                 for (tally, wanted) in [
                     (Tally::default(), family.source),
@@ -195,28 +189,30 @@ mod tests {
 
     #[test]
     fn a_zero_is_data_only_if_its_precondition_occurred() {
-        for needed in PRECONDITIONS {
-            for &name in needed.metrics {
-                assert_eq!(failure(name, |_| ()), Some(format!("no data: {}", needed.unmet)));
-                assert_eq!(failure(name, |run| run.add_precondition(needed.name, true)), None);
-            }
+        for &metric in METRICS.iter() {
+            let Some(needed) = metric.precondition else { continue };
+            assert_eq!(failure(metric, |_| ()), Some(format!("no data: {}", needed.unmet())));
+            assert_eq!(failure(metric, |run| run.add_precondition(needed, true)), None);
         }
     }
 
     #[test]
     fn a_zero_is_data_only_if_a_node_ran_and_reported_it() {
-        let name = "false_positives.episodes";
-        assert_eq!(failure(name, |_| ()), None);
-        assert_eq!(failure(name, |run| run.exposure = 0).expect(name), "no data: no node ran");
-        assert!(failure(name, |run| run.counters.clear()).is_some());
+        let metric = &metrics::FALSE_POSITIVES;
+        assert_eq!(failure(metric, |_| ()), None);
+        assert_eq!(
+            failure(metric, |run| run.exposure = 0).expect("a note"),
+            "no data: no node ran"
+        );
+        assert!(failure(metric, |run| run.counters.clear()).is_some());
     }
 
     #[test]
     fn duplicates_have_no_data_if_every_notification_was_missed() {
-        let note = failure("notifications.duplicates", |run| {
+        let note = failure(&metrics::NOTIFICATIONS_DUPLICATES, |run| {
             let tally = Tally { expected: 1, missed: 1, ..Tally::default() };
-            run.add_expectations("notifications", tally);
-            run.counters.push(Counter { metric: "notifications", count: 0 });
+            run.add_expectations(&metrics::family::NOTIFICATIONS, tally);
+            run.counters.push(Counter { metric: &metrics::NOTIFICATIONS, count: 0 });
         });
         assert_eq!(note.as_deref(), Some("no data: nothing was sent"));
     }

@@ -6,8 +6,8 @@
 use std::fmt;
 
 use wavetank_sim_core::{
-    metrics::{metric, parts_of_whole, suggestion},
-    outcome::{Metric, MetricKind, Unit},
+    metrics::{Better, Metric, Scale, metric, suggestion},
+    outcome::{MetricKind, Unit},
     threshold::{Aggregate, Threshold},
 };
 
@@ -23,34 +23,12 @@ pub struct Figure {
     pub aggregate: Aggregate,
 }
 
-/// Metrics for which higher is better. Lower is better for all others.
-const MORE_IS_BETTER: [&str; 8] = [
-    "dns.queries",
-    "writes",
-    "writes.availability",
-    "raft.failure_tolerance",
-    "query.acks",
-    "query.responses",
-    "serf.query_acks",
-    "serf.query_responses",
-];
-
-/// Counters that depend on the timeline and do not grow with the cluster size.
-const INDEPENDENT_OF_NODE_COUNT: [&str; 11] = [
-    "direct.missed",
-    "dns.missed",
-    "keys.failed",
-    "left_as_failed",
-    "locks.lost",
-    "locks.missed",
-    "locks.overlaps",
-    "notifications.silenced",
-    "ring.gone",
-    "ring.quorum_lost",
-    "stuck_leaving",
-];
-
 impl Figure {
+    /// Combines a metric with an aggregation.
+    pub const fn new(metric: &'static Metric, aggregate: Aggregate) -> Self {
+        Self { metric, aggregate }
+    }
+
     /// Parses `METRIC:AGG`. The aggregations are the same as in thresholds.
     ///
     /// # Errors
@@ -95,15 +73,13 @@ impl Figure {
     /// Returns a metric with its default aggregation: median for trends, rate for counters and mean
     /// for gauges. Counters that do not grow with the cluster size use `share` or `count` instead,
     /// because adding nodes would lower their rate per node-hour.
-    pub fn default_for(metric: &'static Metric) -> Self {
-        let aggregate = match metric.kind {
-            MetricKind::Trend => Aggregate::Median,
-            MetricKind::Counter if parts_of_whole(metric).is_some() => Aggregate::Share,
-            MetricKind::Counter if INDEPENDENT_OF_NODE_COUNT.contains(&metric.name) => {
-                Aggregate::Count
-            }
-            MetricKind::Counter => Aggregate::Rate,
-            MetricKind::Gauge => Aggregate::Mean,
+    pub const fn default_for(metric: &'static Metric) -> Self {
+        let aggregate = match (metric.scale, metric.kind) {
+            (Some(Scale::PerNodeHour), _) => Aggregate::Rate,
+            (Some(Scale::Total), _) => Aggregate::Count,
+            (Some(Scale::ShareOf(_)), _) => Aggregate::Share,
+            (None, MetricKind::Trend) => Aggregate::Median,
+            (None, _) => Aggregate::Mean,
         };
         Self { metric, aggregate }
     }
@@ -160,7 +136,7 @@ impl Figure {
 
     /// Returns whether higher values are better, as for query responses.
     pub fn more_is_better(&self) -> bool {
-        MORE_IS_BETTER.contains(&self.metric.name)
+        self.metric.better == Better::Higher
     }
 
     /// Converts a value to an objective for which lower is always better. Infinite values stay
@@ -184,7 +160,10 @@ impl fmt::Display for Figure {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::outcome::{Counter, Gauge, Outcome, Sample};
+    use wavetank_sim_core::{
+        metrics,
+        outcome::{Counter, Gauge, Outcome, Sample},
+    };
 
     use super::*;
     use crate::report::ScenarioInfo;
@@ -200,7 +179,7 @@ mod tests {
             samples: values
                 .iter()
                 .map(|&value| Sample {
-                    metric: "detection.all",
+                    metric: &metrics::DETECTION_ALL,
                     occurrence: "crash".into(),
                     subject: "a".into(),
                     observer: String::new(),
@@ -208,8 +187,14 @@ mod tests {
                     value,
                 })
                 .collect(),
-            counters: vec![Counter { metric: "false_positives.episodes", count: 3 }],
-            gauges: vec![Gauge { metric: "health.score", count: 2, sum: 3.0, min: 1.0, max: 2.0 }],
+            counters: vec![Counter { metric: &metrics::FALSE_POSITIVES, count: 3 }],
+            gauges: vec![Gauge {
+                metric: &metrics::HEALTH_SCORE,
+                count: 2,
+                sum: 3.0,
+                min: 1.0,
+                max: 2.0,
+            }],
             curves: vec![],
             beliefs: vec![],
             troubles: vec![],
@@ -292,7 +277,7 @@ mod tests {
             samples: vec![],
             counters: vec![],
             gauges: vec![Gauge {
-                metric: "queue.depth",
+                metric: &metrics::QUEUE_DEPTH,
                 count: 2,
                 sum: depth,
                 min: 0.0,

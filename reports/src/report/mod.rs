@@ -18,8 +18,8 @@ use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use wavetank_sim_core::{
     expectation::Tally,
-    metrics::parts_of_whole,
-    outcome::{BeliefTimeline, Incident, Metric, PerformedEntry, RealAgent, Unit, Unlisted},
+    metrics::Metric,
+    outcome::{BeliefTimeline, Incident, PerformedEntry, RealAgent, Unit, Unlisted},
     threshold::Threshold,
 };
 
@@ -338,14 +338,18 @@ impl Run {
         self.exposures.get(metric).copied().unwrap_or(self.exposure_node_hours)
     }
 
+    /// Returns the value of a counter, or `None` if the run lacks it.
+    pub(crate) fn count(&self, metric: &Metric) -> Option<u64> {
+        match self.metrics.get(metric.name)? {
+            RunMetric::Count(count) => Some(*count),
+            _ => None,
+        }
+    }
+
     /// Returns a counter and the total that it is a fraction of, or `None` if the run lacks either.
     pub(crate) fn part_and_whole(&self, metric: &Metric) -> Option<(u64, u64)> {
-        let count = |name: &str| match self.metrics.get(name) {
-            Some(RunMetric::Count(count)) => Some(*count),
-            _ => None,
-        };
-        let whole = parts_of_whole(metric)?.iter().map(|name| count(name)).sum::<Option<u64>>();
-        Some((count(metric.name)?, whole?))
+        let whole = metric.whole()?.iter().map(|part| self.count(part)).sum::<Option<u64>>();
+        Some((self.count(metric)?, whole?))
     }
 
     /// Returns this run's contribution to the pooled mean of a trend or gauge, as a sum and a
@@ -364,8 +368,8 @@ impl Run {
     }
 
     /// Returns the maximum sample, count or gauge value. A missing sample counts as infinite.
-    pub(crate) fn worst_value(&self, name: &str) -> Option<f64> {
-        match self.metrics.get(name)? {
+    pub(crate) fn worst_value(&self, metric: &Metric) -> Option<f64> {
+        match self.metrics.get(metric.name)? {
             RunMetric::Count(count) => Some(*count as f64),
             RunMetric::Level(level) => Some(*level),
             samples => {

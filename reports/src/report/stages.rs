@@ -2,7 +2,10 @@
 
 use serde::Serialize;
 use wavetank_protocol::Nanos;
-use wavetank_sim_core::{consul, outcome::Unit};
+use wavetank_sim_core::{
+    metrics::{self, DNS_STAGES, family},
+    outcome::Unit,
+};
 
 use super::Report;
 use crate::units::{brief, human_or_never};
@@ -18,8 +21,8 @@ pub struct Stage {
     pub settings: &'static str,
 }
 
-/// The stages, in the order of [`consul::STAGES`].
-pub const STAGES: [Stage; consul::STAGES.len()] = [
+/// The stages, in the order of [`DNS_STAGES`].
+pub const STAGES: [Stage; DNS_STAGES.len()] = [
     Stage {
         name: "detection",
         meaning: "a check or gossip detects the failure",
@@ -54,8 +57,8 @@ pub struct Breakdown {
 impl Breakdown {
     /// Returns a report's stages, or `None` if DNS never returned a dead instance.
     pub fn new(label: String, report: &Report) -> Option<Self> {
-        let all = report.metric("dns.stale_time");
-        let stages = consul::STAGES.map(|metric| report.metric(metric));
+        let all = report.view(&metrics::DNS_STALE_TIME);
+        let stages = DNS_STAGES.map(|metric| report.view(metric));
         let means = stages.each_ref().map(|stage| stage.sorted().mean());
         let largest = (0..STAGES.len()).max_by_key(|&i| (stages[i].missing(), means[i]))?;
         let total = match [all.missing(), all.count()] {
@@ -67,7 +70,7 @@ impl Breakdown {
             }
         };
         // A longer run may have seen the end of these periods.
-        let total = match all.pending("dns") {
+        let total = match all.pending(&family::DNS) {
             0 => total,
             pending => format!("{total} ({} pending)", brief(pending as f64, Unit::Count)),
         };
@@ -107,9 +110,12 @@ impl Stages {
 
 /// Returns the stale periods of all runs, longest first.
 fn periods(report: &Report) -> Vec<[Nanos; STAGES.len()]> {
-    let [detection, sync, raft, ttl] = consul::STAGES.map(|stage| {
+    let [detection, sync, raft, ttl] = DNS_STAGES.map(|stage| {
         let curves = report.curves.get("dns.stages").into_iter().flatten();
-        curves.filter(move |c| c.subject == stage).flat_map(|c| &c.points).map(|p| p.1 as Nanos)
+        curves
+            .filter(move |c| c.subject == stage.name)
+            .flat_map(|c| &c.points)
+            .map(|p| p.1 as Nanos)
     });
     let all = detection.zip(sync).zip(raft).zip(ttl).map(|(((a, b), c), d)| [a, b, c, d]);
     let mut all: Vec<_> = all.collect();

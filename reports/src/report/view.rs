@@ -2,8 +2,8 @@
 //! `report.metric("detection.all").percentile(99.0)`.
 
 use wavetank_sim_core::{
-    metrics::{metric, suggestion},
-    outcome::{Metric, MetricKind},
+    metrics::{Family, Metric, metric, suggestion},
+    outcome::MetricKind,
     threshold::{Percent, Threshold},
 };
 
@@ -47,6 +47,11 @@ impl Report {
             let hint = suggestion(name).map(|hint| format!("; {hint}")).unwrap_or_default();
             panic!("unknown metric `{name}`{hint}");
         };
+        self.view(metric)
+    }
+
+    /// Returns a metric. The view is empty if no run has it.
+    pub fn view(&self, metric: &'static Metric) -> MetricView<'_> {
         MetricView::new(&self.runs, metric)
     }
 
@@ -256,8 +261,12 @@ impl<'a> MetricView<'a> {
     }
 
     /// Returns the number of expectations of a family that were pending at the end of their run.
-    pub(crate) fn pending(&self, family: &str) -> u64 {
-        self.runs.iter().filter_map(|run| run.expectations.get(family)).map(|t| t.pending).sum()
+    pub(crate) fn pending(&self, family: &Family) -> u64 {
+        self.runs
+            .iter()
+            .filter_map(|run| run.expectations.get(family.name))
+            .map(|t| t.pending)
+            .sum()
     }
 
     /// Returns the count and its total for each run.
@@ -268,10 +277,7 @@ impl<'a> MetricView<'a> {
 
     /// Returns the count and node-hours of each run that has this counter.
     pub(crate) fn counts(&self) -> Vec<(u64, f64)> {
-        let count = |run: &&Run| match run.metrics.get(self.metric.name) {
-            Some(RunMetric::Count(count)) => Some((*count, run.exposure_of(self.metric.name))),
-            _ => None,
-        };
+        let count = |run: &&Run| Some((run.count(self.metric)?, run.exposure_of(self.metric.name)));
         self.runs.iter().filter_map(count).collect()
     }
 
@@ -288,7 +294,10 @@ impl<'a> MetricView<'a> {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::outcome::{Counter, Gauge, Outcome, Sample};
+    use wavetank_sim_core::{
+        metrics,
+        outcome::{Counter, Gauge, Outcome, Sample},
+    };
 
     use super::*;
     use crate::report::ScenarioInfo;
@@ -301,7 +310,7 @@ mod tests {
         levels: (f64, f64),
     ) -> Outcome {
         let sample = |&value: &Option<u64>| Sample {
-            metric: "detection.all",
+            metric: &metrics::DETECTION_ALL,
             occurrence: "crash-1".into(),
             subject: format!("n-{seed}"),
             observer: String::new(),
@@ -316,9 +325,9 @@ mod tests {
             exposure: hours * 3_600_000_000_000,
             happened: vec![],
             samples: values.iter().map(sample).collect(),
-            counters: vec![Counter { metric: "suspicions", count }],
+            counters: vec![Counter { metric: &metrics::SUSPICIONS, count }],
             gauges: vec![Gauge {
-                metric: "health.score",
+                metric: &metrics::HEALTH_SCORE,
                 count: 2,
                 sum: levels.0 + levels.1,
                 min: levels.0,

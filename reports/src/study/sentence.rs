@@ -1,6 +1,8 @@
 //! Derives a sweep's conclusion from its table: the metric that varies most, and where the
 //! thresholds pass.
 
+use wavetank_sim_core::metrics;
+
 use super::summary::StudySummary;
 use crate::{
     report::{NO_DATA, Report},
@@ -92,16 +94,18 @@ fn warnings(summary: &StudySummary<'_>) -> Vec<String> {
             n => format!("at {last} and {}", plural(n, "other point")),
         })
     };
-    let has = |report: &Report, metric| report.metric(metric).count() > 0;
-    let is_unconverged = |report: &Report| report.metric("convergence").missing() > 0;
-    let has_deaths = |r: &Report| has(r, "partition_deaths") || has(r, "false_positives.episodes");
+    let has = |report: &Report, metric| report.view(metric).count() > 0;
+    let is_unconverged = |report: &Report| report.view(&metrics::CONVERGENCE).missing() > 0;
+    let has_deaths =
+        |r: &Report| has(r, &metrics::PARTITION_DEATHS) || has(r, &metrics::FALSE_POSITIVES);
     let mut warnings = vec![
-        at(&|r| has(r, "foreign_members")).map(|at| format!("separate clusters merged {at}")),
+        at(&|r| has(r, &metrics::FOREIGN_MEMBERS))
+            .map(|at| format!("separate clusters merged {at}")),
         at(&|r| is_unconverged(r) && has_deaths(r))
             .map(|at| format!("the cluster fell apart {at}")),
         at(&|r| is_unconverged(r) && !has_deaths(r))
             .map(|at| format!("views never converged {at}")),
-        at(&|r| has(r, "partition_deaths"))
+        at(&|r| has(r, &metrics::PARTITION_DEATHS))
             .map(|at| format!("partition deaths {at} are not counted as false positives")),
     ];
     let tallies = summary.threshold_tallies();

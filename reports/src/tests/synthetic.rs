@@ -1,12 +1,13 @@
 //! Synthetic outcomes for plot and HTML tests: a crash, a partition and a metadata change. The
 //! numbers are arbitrary.
 
-use std::collections::BTreeMap;
-
 use wavetank_protocol::time::{MILLISECOND, SECOND};
-use wavetank_sim_core::outcome::{
-    BeliefTimeline, BelievedStatus, Counter, Curve, Gauge, Incident, Outcome, PerformedEntry,
-    Sample,
+use wavetank_sim_core::{
+    metrics,
+    outcome::{
+        BeliefTimeline, BelievedStatus, Counter, Curve, Gauge, Incident, Outcome, PerformedEntry,
+        Sample,
+    },
 };
 
 /// A 64-bit xorshift* random number generator.
@@ -199,18 +200,18 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
     let reached = |share: f64| changed.get((share * others as f64).ceil() as usize - 1).copied();
     let back = |after: f64| Some((after * SECOND as f64) as u64);
     let samples = vec![
-        sample("reconnect.time", "partition-1", back(random.between(1.0, 30.0))),
+        sample(&metrics::RECONNECT_TIME, "partition-1", back(random.between(1.0, 30.0))),
         sample(
-            "reconnect.time",
+            &metrics::RECONNECT_TIME,
             "partition-1",
             back(random.between(1.0, 30.0)).filter(|_| !missing),
         ),
-        sample("detection.suspect", "crash-1", Some(suspect)),
-        sample("detection.first", "crash-1", Some(first)),
-        sample("detection.all", "crash-1", all),
-        sample("dissemination.t50", "change", reached(0.5)),
-        sample("dissemination.t99", "change", reached(0.99)),
-        sample("dissemination.t100", "change", reached(1.0)),
+        sample(&metrics::DETECTION_SUSPECT, "crash-1", Some(suspect)),
+        sample(&metrics::DETECTION_FIRST, "crash-1", Some(first)),
+        sample(&metrics::DETECTION_ALL, "crash-1", all),
+        sample(&metrics::DISSEMINATION_T50, "change", reached(0.5)),
+        sample(&metrics::DISSEMINATION_T99, "change", reached(0.99)),
+        sample(&metrics::DISSEMINATION_T100, "change", reached(1.0)),
     ];
     let observers = (0..shape.nodes.min(64))
         .filter(|i| *i != 17)
@@ -244,13 +245,15 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
         max: mean * (1.0 + variation),
     };
     let troubles = troubles(shape, seed, missing, &name);
-    let count = |metric| troubles.iter().filter(|t| t.metric == metric).count() as u64;
-    let counts = BTreeMap::from([
-        ("false_positives.episodes", count("false_positives.episodes")),
-        ("left_as_failed", count("left_as_failed")),
-        ("missed", 2 * count("missed")),
-        ("suspicions", 60 + seed),
-    ]);
+    let count = |metric: &metrics::Metric| {
+        troubles.iter().filter(|t| t.metric == metric.name).count() as u64
+    };
+    let counts = [
+        (&metrics::FALSE_POSITIVES, count(&metrics::FALSE_POSITIVES)),
+        (&metrics::LEFT_AS_FAILED, count(&metrics::LEFT_AS_FAILED)),
+        (&metrics::MISSED, 2 * count(&metrics::MISSED)),
+        (&metrics::SUSPICIONS, 60 + seed),
+    ];
     Outcome {
         seed,
         digest: format!(
@@ -267,7 +270,10 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
         ],
         samples,
         counters: counts.into_iter().map(|(metric, count)| Counter { metric, count }).collect(),
-        gauges: vec![gauge("bandwidth.node", 182.0, 0.2), gauge("bandwidth.node.gossip", 9.0, 0.5)],
+        gauges: vec![
+            gauge(&metrics::BANDWIDTH_NODE, 182.0, 0.2),
+            gauge(&metrics::BANDWIDTH_NODE_GOSSIP, 9.0, 0.5),
+        ],
         curves,
         beliefs: vec![BeliefTimeline {
             occurrence: "crash-1".into(),

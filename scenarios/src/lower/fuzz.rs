@@ -5,7 +5,10 @@ use wavetank_protocol::{
     formulas::{push_pull_scale, suspicion_limits},
     time::{MILLISECOND, MINUTE, SECOND},
 };
-use wavetank_sim_core::plan::Cluster;
+use wavetank_sim_core::{
+    metrics::{self, Metric},
+    plan::Cluster,
+};
 
 use crate::{
     keys::{DURATION, Key, SHARE, ValueType, keys},
@@ -142,19 +145,23 @@ impl Property {
 
     /// Returns the property's description, and the metric and expression of the equivalent
     /// threshold.
-    pub const fn threshold(self) -> [&'static str; 3] {
+    pub const fn threshold(self) -> (&'static str, &'static Metric, &'static str) {
         match self {
             // Any finite time passes.
-            Self::Converges => ["converges after the faults stop", "convergence", "max < 1000h"],
-            Self::NoFalsePositives => [
+            Self::Converges => {
+                ("converges after the faults stop", &metrics::CONVERGENCE, "max < 1000h")
+            }
+            Self::NoFalsePositives => (
                 "no false positives between healthy nodes",
-                "false_positives.records.unimpaired",
+                &metrics::FALSE_POSITIVES_UNIMPAIRED,
                 "count == 0",
-            ],
-            Self::NoMissedUpdates => ["no missed updates", "missed", "count == 0"],
-            Self::RaftIsSafe => ["no Raft safety violations", "raft.violations", "count == 0"],
+            ),
+            Self::NoMissedUpdates => ("no missed updates", &metrics::MISSED, "count == 0"),
+            Self::RaftIsSafe => {
+                ("no Raft safety violations", &metrics::RAFT_VIOLATIONS, "count == 0")
+            }
             Self::HasLeader => {
-                ["has a leader after the faults stop", "leader.downtime", "max < 1000h"]
+                ("has a leader after the faults stop", &metrics::LEADER_DOWNTIME, "max < 1000h")
             }
         }
     }

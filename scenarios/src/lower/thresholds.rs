@@ -2,7 +2,7 @@
 
 use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::{
-    metrics::{METRICS, metric, suggestion},
+    metrics::{self, METRICS, Metric, Topic, metric, suggestion},
     net::mean_loss,
     plan::{Action, Cluster, Entry, PathFault, SerfAction, Transport},
     threshold::Threshold,
@@ -26,16 +26,17 @@ pub(crate) fn read(
         let value = section.value_of(pair);
         let key = value.with_span(pair.key_span);
         let name = pair.key.as_str();
-        if metric(name).is_none() {
+        let Some(metric) = metric(name) else {
             report_unknown_metric(&key, name);
             continue;
-        }
-        if name.starts_with("coordinate.") && cluster.is_some_and(|cluster| !cluster.coordinates) {
+        };
+        if metric.topic == Topic::Coordinates && cluster.is_some_and(|cluster| !cluster.coordinates)
+        {
             let message = "this metric requires network coordinates";
             key.error(message, "set `coordinates: true` under `cluster`");
             continue;
         }
-        if let Some((what, gives)) = sample_source(name)
+        if let Some((what, gives)) = sample_source(metric)
             && !entries.iter().any(|(entry, _)| gives(entry))
         {
             let message = format!("no timeline event produces samples for `{name}`");
@@ -83,7 +84,7 @@ fn report_unknown_metric(key: &Value<'_>, name: &str) {
 type SampleSource = (&'static str, fn(&Entry) -> bool);
 
 /// Returns the events that produce a metric's samples, or `None` if any run can produce them.
-fn sample_source(name: &str) -> Option<SampleSource> {
+fn sample_source(metric: &Metric) -> Option<SampleSource> {
     let crashes = |e: &Entry| {
         matches!(e.action, Action::Crash { .. } | Action::RollingReplace { leave: false, .. })
     };
@@ -123,13 +124,15 @@ fn sample_source(name: &str) -> Option<SampleSource> {
         }
         _ => false,
     };
-    Some(match name {
-        "detection.suspect" | "detection.first" | "detection.all" => ("a `crash`", crashes),
-        "heal" => ("a `partition` with `for`", heals),
-        "leave.time" | "left_as_failed" => ("a `leave`", leaves),
-        _ if name.starts_with("dissemination.") => ("an `update`", changes),
-        _ if name.starts_with("event.") => ("a `user-event`", events),
-        _ if name.starts_with("query.") => ("a `query`", queries),
+    Some(match metric.topic {
+        Topic::Detection => ("a `crash`", crashes),
+        Topic::Dissemination => ("an `update`", changes),
+        Topic::EventDelivery | Topic::MissedEvents => ("a `user-event`", events),
+        Topic::QueryDelivery | Topic::QueryReplies | Topic::MissedQueries => ("a `query`", queries),
+        _ if metric == &metrics::HEAL => ("a `partition` with `for`", heals),
+        _ if [&metrics::LEAVE_TIME, &metrics::LEFT_AS_FAILED].contains(&metric) => {
+            ("a `leave`", leaves)
+        }
         _ => return None,
     })
 }

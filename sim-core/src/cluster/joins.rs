@@ -14,7 +14,7 @@ use crate::{
     Slot,
     metrics::JoinCounts,
     observe::{ClusterChange, reachability::accept_each_other},
-    outcome::{Counter, Outcome},
+    outcome::Outcome,
     plan::{CrashKind, Plan, RetryJoin, Start},
     pool::{initial_address, outbox::Kernel},
 };
@@ -40,7 +40,7 @@ impl Joins {
     /// Adds the counters to the outcome of a plan in which joins can fail or be refused.
     pub fn finish(&self, plan: &Plan, outcome: &mut Outcome) {
         if !plan.cluster.retry_joins.is_empty() || !plan.cluster.datacenters.is_empty() {
-            outcome.counters.extend(self.counts.list().map(Counter::from));
+            outcome.counters.extend(self.counts.list());
         }
     }
 }

@@ -34,7 +34,6 @@ use wavetank_protocol::{NEVER, Nanos, Time, serf::payloads::Tags, time::MILLISEC
 
 use crate::{
     Slot,
-    metrics::METRICS,
     outcome::Outcome,
     plan::Plan,
     pool::{Notice, Pause, Pool, start::empty_pool},
@@ -210,7 +209,7 @@ impl<'p> Simulation<'p> {
     /// Ends the run now and returns its outcome.
     pub fn finish(mut self) -> Outcome {
         self.finish_programs();
-        let mut outcome = self.lan.into_outcome(&METRICS);
+        let mut outcome = self.lan.into_outcome();
         self.joins.finish(self.plan, &mut outcome);
         let unfinished = self.script.unfinished.union(&self.script.stalled);
         let ids = unfinished.map(|&entry| self.plan.timeline[usize::from(entry)].id.clone());

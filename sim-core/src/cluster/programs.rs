@@ -13,7 +13,6 @@ use crate::{
     Slot,
     digest::hash_words,
     host::Host,
-    metrics::METRICS,
     pool::outbox::{EffectKind, Kernel},
     runtime::Hosts,
     watch::{self, Detail, emit},
@@ -168,7 +167,7 @@ impl Simulation<'_> {
     /// Ends the WAN pool and the programs, and adds their results to the LAN pool's.
     pub(super) fn finish_programs(&mut self) {
         self.with_programs(|programs, _| programs.note_end());
-        let wan = self.wan.take().map(|wan| wan.into_outcome(&METRICS));
+        let wan = self.wan.take().map(|wan| wan.into_outcome());
         if let Some(wan) = &wan {
             let words: Vec<u64> = wan.digest.bytes().map(u64::from).collect();
             self.lan.kernel.record_effect(Slot(0), EffectKind::Program, 0, hash_words(&words));

@@ -24,6 +24,7 @@ use super::{dns::DnsMeasures, locks::LockMeasures, spread_evenly};
 use crate::{
     Slot,
     expectation::{Deadline, Excuse},
+    metrics::Metric,
     outcome::{Incident, Outcome, Sample},
     plan::{Applications, CrashKind, Plan, Servers, SlotSet},
     runtime::{Hosts, Runtime},
@@ -103,7 +104,7 @@ impl Truth {
     /// Returns a sample about a service or lock on a node.
     pub fn sample(
         &self,
-        metric: &'static str,
+        metric: &'static Metric,
         of: (&str, Slot),
         since: Time,
         value: Option<Nanos>,
@@ -114,13 +115,13 @@ impl Truth {
 }
 
 /// Returns an incident that begins and ends at one time.
-pub(super) fn incident(metric: &str, subject: String, Time(from): Time) -> Incident {
-    let (metric, until) = (metric.to_owned(), Some(from));
+pub(super) fn incident(metric: &'static Metric, subject: String, Time(from): Time) -> Incident {
+    let (metric, until) = (metric.name.to_owned(), Some(from));
     Incident { metric, subject, from, until, count: 1, ..Default::default() }
 }
 
 /// Returns a sample that describes a whole run.
-pub(super) fn run_sample(metric: &'static str, since: Time, value: Option<Nanos>) -> Sample {
+pub(super) fn run_sample(metric: &'static Metric, since: Time, value: Option<Nanos>) -> Sample {
     let (occurrence, subject, observer) = Default::default();
     Sample { metric, occurrence, subject, observer, time: since.0, value }
 }

@@ -8,15 +8,13 @@ use wavetank_applications::consul::{
 };
 use wavetank_protocol::{NEVER, Nanos, Time, belief::MemberId, serf::Status, time::SECOND};
 
-use super::{
-    DnsCounts, STAGES,
-    apps::{AgentState, Fact, SLACK, Scene, Truth, incident, run_sample},
-};
+use super::apps::{AgentState, Fact, SLACK, Scene, Truth, incident, run_sample};
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
+    metrics::{self, DnsCounts, Metric, family},
     observe::samples::NamedSamples,
-    outcome::{Counter, Curve, Incident, Outcome, Sample},
+    outcome::{Curve, Incident, Outcome, Sample},
 };
 
 /// A query that takes longer than this is hanging.
@@ -136,7 +134,8 @@ impl Instance {
         let (since, due) = (self.failed_at?, self.removal_due?);
         let of = (truth.definitions.services[usize::from(id)].name.as_str(), self.slot);
         let time = happened.then(|| now - since);
-        (happened || now > due).then(|| truth.sample("catalog.removal_time", of, since, time))
+        (happened || now > due)
+            .then(|| truth.sample(&metrics::CATALOG_REMOVAL_TIME, of, since, time))
     }
 }
 
@@ -286,14 +285,14 @@ impl DnsMeasures {
             None => std::mem::take(&mut resolver.recoveries),
         };
         for (key, (began, ended)) in ended.into_iter().filter(|(_, times)| times.0 < times.1) {
-            self.push(truth, "dns.recovery_time", (slot, key), began, Some(ended - began));
+            self.push(truth, &metrics::DNS_RECOVERY_TIME, (slot, key), began, Some(ended - began));
         }
     }
 
     fn push(
         &mut self,
         truth: &Truth,
-        metric: &'static str,
+        metric: &'static Metric,
         (resolver, key): (Slot, Key),
         since: Time,
         value: Option<Nanos>,
@@ -378,12 +377,18 @@ impl DnsMeasures {
             if state == State::Met {
                 recoveries.insert(key, (began, now));
             } else if recoveries.remove(&key).is_some() && (is_endless || state == State::Missed) {
-                self.push(truth, "dns.recovery_time", who, began, None);
+                self.push(truth, &metrics::DNS_RECOVERY_TIME, who, began, None);
             }
         } else if is_endless || sent.is_some() && since < now {
             let (stages, reached) = self.stages(truth, key, since, sent.unwrap_or(now), now);
-            self.push(truth, "dns.stale_time", who, since, (!is_endless).then(|| now - since));
-            for (stage, (metric, time)) in STAGES.into_iter().zip(stages).enumerate() {
+            self.push(
+                truth,
+                &metrics::DNS_STALE_TIME,
+                who,
+                since,
+                (!is_endless).then(|| now - since),
+            );
+            for (stage, (metric, time)) in metrics::DNS_STAGES.into_iter().zip(stages).enumerate() {
                 let has_ended = !is_endless || stage != reached;
                 self.push(truth, metric, who, since, has_ended.then_some(time));
             }
@@ -480,7 +485,7 @@ impl DnsMeasures {
                 self.results.errors.entry((slot, id)).or_insert_with(|| {
                     let service = &scene.truth.definitions.services[usize::from(id)].name;
                     let subject = format!("{service} on {}", scene.truth.node(slot).label);
-                    Incident { from: sent.0, ..incident("dns.failed", subject, scene.now) }
+                    Incident { from: sent.0, ..incident(&metrics::DNS_FAILED, subject, scene.now) }
                 });
             }
             self.results.query_ended(
@@ -547,9 +552,10 @@ impl Results {
     }
 
     fn add_to(mut self, outcome: &mut Outcome) {
-        for (metric, longest) in
-            [("dns.missing_time", self.longest_missing), ("dns.query_time", self.longest_query)]
-        {
+        for (metric, longest) in [
+            (&metrics::DNS_MISSING_TIME, self.longest_missing),
+            (&metrics::DNS_QUERY_TIME, self.longest_query),
+        ] {
             if let Some((time, since)) = longest {
                 self.samples.push(run_sample(
                     metric,
@@ -562,19 +568,21 @@ impl Results {
         outcome.troubles.extend(self.errors.into_values());
         (self.counts.answered, self.counts.failed) = (self.queries.met, self.queries.missed);
         self.counts.missed = self.changes.missed;
-        outcome.counters.extend(self.counts.list().map(Counter::from));
-        outcome.add_expectations("dns", self.changes);
-        outcome.add_expectations("dns queries", self.queries);
+        outcome.counters.extend(self.counts.list());
+        outcome.add_expectations(&family::DNS, self.changes);
+        outcome.add_expectations(&family::DNS_QUERIES, self.queries);
 
         // The curves keep the longest period and evenly spaced shorter ones.
         self.stages.sort_by_key(|(_, stages)| std::cmp::Reverse(stages.iter().sum::<Nanos>()));
         let kept = self.stages.iter().step_by(self.stages.len().div_ceil(MAX_PERIODS).max(1));
         let mut kept: Vec<_> = kept.collect();
         kept.sort_unstable();
-        for (index, metric) in STAGES.into_iter().enumerate().filter(|_| !kept.is_empty()) {
+        for (index, metric) in
+            metrics::DNS_STAGES.into_iter().enumerate().filter(|_| !kept.is_empty())
+        {
             let points =
                 kept.iter().map(|(since, stages)| (since.0, stages[index] as f64)).collect();
-            let subject = metric.to_owned();
+            let subject = metric.name.to_owned();
             outcome.curves.push(Curve { curve: "dns.stages", subject, points, ..Curve::default() });
         }
     }

@@ -7,14 +7,14 @@ use wavetank_applications::consul::{Effect, Event, Health, Lock, LockId, LockSta
 use wavetank_protocol::{Nanos, Time};
 
 use super::{
-    LockCounts,
     apps::{AgentState, SLACK, Scene, Truth, incident, run_sample},
     measures::{MAX_POINTS, step},
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
-    outcome::{Counter, Curve, Incident, Outcome, Sample},
+    metrics::{self, LockCounts, Precondition, family},
+    outcome::{Curve, Incident, Outcome, Sample},
 };
 
 /// One acquisition of a lock. It is over once both Consul and the holder have ended it.
@@ -103,13 +103,13 @@ fn is_healthy(Scene { truth, runtime, .. }: Scene<'_>, lock: &Lock, slot: Slot) 
 /// Returns the incident of a holder that loses its lock now, if the holder is healthy.
 fn loss(scene: Scene<'_>, lock: &Lock, slot: Slot) -> Option<Incident> {
     let subject = format!("{} on {}", lock.name, scene.truth.node(slot).label);
-    is_healthy(scene, lock, slot).then(|| incident("locks.lost", subject, scene.now))
+    is_healthy(scene, lock, slot).then(|| incident(&metrics::LOCKS_LOST, subject, scene.now))
 }
 
 /// Returns the incident of a period with two holders.
 fn overlap(lock: &Lock, since: Time, until: Option<Time>, now: Time) -> Incident {
     let (until, held) = (until.map(|until| until.0), now - since);
-    Incident { until, held, ..incident("locks.overlaps", lock.name.clone(), since) }
+    Incident { until, held, ..incident(&metrics::LOCKS_OVERLAPS, lock.name.clone(), since) }
 }
 
 impl LockMeasures {
@@ -155,7 +155,12 @@ impl LockMeasures {
                 self.incidents.extend(loss(scene, lock, tenure.slot).filter(|_| is_first));
                 if let Some(since) = tenure.failed_at {
                     let (of, time) = ((lock.name.as_str(), tenure.slot), Some(scene.now - since));
-                    self.samples.push(scene.truth.sample("locks.release_time", of, since, time));
+                    self.samples.push(scene.truth.sample(
+                        &metrics::LOCKS_RELEASE_TIME,
+                        of,
+                        since,
+                        time,
+                    ));
                 }
             }
             _ => return,
@@ -186,7 +191,7 @@ impl LockMeasures {
             if since < scene.now && (gives_up || is_overdue) {
                 let time = gives_up.then(|| scene.now - since);
                 self.samples.push(scene.truth.sample(
-                    "locks.stop_time",
+                    &metrics::LOCKS_STOP_TIME,
                     (&lock.name, slot),
                     since,
                     time,
@@ -232,7 +237,7 @@ impl LockMeasures {
                     });
                     if since < now {
                         self.samples.push(truth.sample(
-                            "locks.failover_time",
+                            &metrics::LOCKS_FAILOVER_TIME,
                             (&lock.name, slot),
                             since,
                             Some(now - since),
@@ -272,10 +277,10 @@ impl LockMeasures {
             for &Tenure { slot, is_freed, has_stopped, failed_at, .. } in &own.tenures {
                 let Some(since) = failed_at else { continue };
                 if !is_freed {
-                    never("locks.release_time", slot, since);
+                    never(&metrics::LOCKS_RELEASE_TIME, slot, since);
                 }
                 if !has_stopped {
-                    never("locks.stop_time", slot, since);
+                    never(&metrics::LOCKS_STOP_TIME, slot, since);
                 }
             }
             if let Some(failover @ Failover { since, holder: (slot, _), .. }) = own.failover {
@@ -285,7 +290,7 @@ impl LockMeasures {
                     None => State::Excused(Excuse::Stopped),
                 };
                 if matches!(state, State::Missed | State::Pending) {
-                    never("locks.failover_time", slot, since);
+                    never(&metrics::LOCKS_FAILOVER_TIME, slot, since);
                 }
                 self.failovers.record(state);
             }
@@ -303,20 +308,20 @@ impl LockMeasures {
         if self.counts.acquired > 0 {
             let points = std::mem::take(&mut self.overlapping);
             outcome.curves.push(Curve { curve: "locks.overlap", points, ..Curve::default() });
-            outcome.preconditions.insert("lock");
+            outcome.add_precondition(Precondition::Lock, true);
             let has_ended = self.locks.values().all(|lock| lock.overlap_since.is_none());
             self.samples.push(run_sample(
-                "locks.overlap_time",
+                &metrics::LOCKS_OVERLAP_TIME,
                 Time::ZERO,
                 has_ended.then_some(self.overlap),
             ));
         }
         self.counts.missed = self.failovers.missed;
         self.counts.lost =
-            self.incidents.iter().filter(|i| i.metric == "locks.lost").count() as u64;
+            self.incidents.iter().filter(|i| i.metric == metrics::LOCKS_LOST.name).count() as u64;
         outcome.troubles.append(&mut self.incidents);
         outcome.samples.append(&mut self.samples);
-        outcome.counters.extend(self.counts.list().map(Counter::from));
-        outcome.add_expectations("failovers", self.failovers);
+        outcome.counters.extend(self.counts.list());
+        outcome.add_expectations(&family::FAILOVERS, self.failovers);
     }
 }

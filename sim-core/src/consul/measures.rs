@@ -10,15 +10,16 @@ use wavetank_applications::{
 use wavetank_protocol::{Nanos, Time, belief::MemberId};
 
 use super::{
-    AgentCounts, Agents,
+    Agents,
     apps::{Apps, incident, run_sample},
     wan,
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
+    metrics::{self, AgentCounts, Metric, family},
     observe::measures::{Measures, RunEnd},
-    outcome::{Counter, Curve, Gauge, Outcome},
+    outcome::{Curve, Gauge, Outcome},
     plan::{Plan, SlotSet},
     runtime::Runtime,
 };
@@ -154,7 +155,7 @@ pub(super) struct AgentMeasures {
     /// The WAN pool's outcome and the applications, once the run has ended.
     pub wan: Option<Outcome>,
     pub apps: Option<Apps>,
-    samples: Vec<(&'static str, Time, Option<Nanos>)>,
+    samples: Vec<(&'static Metric, Time, Option<Nanos>)>,
 }
 
 impl AgentMeasures {
@@ -252,7 +253,7 @@ impl AgentMeasures {
             }
             (&Event::ClientDown(name), _) => match self.stopped_clients.get_mut(&name) {
                 Some(stopped) => {
-                    let sample = |since| ("clients.detection", since, Some(now - since));
+                    let sample = |since| (&metrics::CLIENTS_DETECTION, since, Some(now - since));
                     self.samples.extend(stopped.take().map(sample));
                 }
                 None if self.down_clients.insert(name) => {
@@ -289,7 +290,7 @@ impl AgentMeasures {
             raft::Event::Entered(Role::Leader, term) => {
                 self.counts.elections += 1;
                 if let Some(since) = cluster.leaderless_since {
-                    self.samples.push(("leader.election_time", since, Some(now - since)));
+                    self.samples.push((&metrics::LEADER_ELECTION_TIME, since, Some(now - since)));
                 }
                 cluster.safety.elected(term, storage)
             }
@@ -354,7 +355,8 @@ impl AgentMeasures {
 
     /// Returns the gauges of write availability, and adds the longest outage to the samples.
     fn finish_writers(&mut self, now: Time) -> [Gauge; 2] {
-        let mut gauges = ["writes.unavailable", "writes.availability"].map(Gauge::new);
+        let mut gauges =
+            [&metrics::WRITES_UNAVAILABLE, &metrics::WRITES_AVAILABILITY].map(Gauge::new);
         let mut longest = (Some(0), Time::ZERO);
         for writer in self.writers.values_mut() {
             if let Some(since) = self.datacenters[writer.target].all_stopped_since.take() {
@@ -377,7 +379,7 @@ impl AgentMeasures {
             }
         }
         if self.writes.expected > 0 {
-            self.samples.push(("writes.outage", longest.1, longest.0));
+            self.samples.push((&metrics::WRITES_OUTAGE, longest.1, longest.0));
         }
         gauges
     }
@@ -398,7 +400,7 @@ impl AgentMeasures {
 
     fn tolerance_gauge(&self, now: Time) -> Gauge {
         let ends = self.tolerance.iter().skip(1).map(|point| point.0).chain([now.0]);
-        let mut gauge = Gauge::new("raft.failure_tolerance");
+        let mut gauge = Gauge::new(&metrics::RAFT_FAILURE_TOLERANCE);
         self.tolerance.iter().for_each(|(_, level)| gauge.add(*level));
         let area: f64 = self
             .tolerance
@@ -418,28 +420,28 @@ impl Measures for AgentMeasures {
         let leaderless = self.datacenters.iter().filter_map(|cluster| cluster.leaderless_since);
         let worst = self.datacenters.iter().map(|cluster| cluster.downtime).max();
         self.samples.push((
-            "leader.downtime",
+            &metrics::LEADER_DOWNTIME,
             Time::ZERO,
             worst.filter(|_| leaderless.clone().count() == 0),
         ));
-        self.samples.extend(leaderless.map(|since| ("leader.election_time", since, None)));
+        self.samples.extend(leaderless.map(|since| (&metrics::LEADER_ELECTION_TIME, since, None)));
         let undetected = self.stopped_clients.values().flatten();
-        self.samples.extend(undetected.map(|since| ("clients.detection", *since, None)));
+        self.samples.extend(undetected.map(|since| (&metrics::CLIENTS_DETECTION, *since, None)));
         outcome.samples.extend(
             self.samples.iter().map(|&(metric, time, value)| run_sample(metric, time, value)),
         );
         self.apps.iter_mut().for_each(|apps| apps.finish(now, outcome));
         outcome.troubles.extend(self.marked_down.iter().map(|&(name, time)| {
-            incident("clients.down", end.cluster.interner.name(name).to_owned(), time)
+            incident(&metrics::CLIENTS_DOWN, end.cluster.interner.name(name).to_owned(), time)
         }));
         outcome.unlisted.troubles += self.counts.clients_down - self.marked_down.len() as u64;
 
         (self.counts.writes, self.counts.writes_failed) = (self.writes.met, self.writes.missed);
         self.wan.iter().for_each(|wan| wan::add_metrics(wan, outcome));
         let counters =
-            self.counts.list().into_iter().filter(|c| self.is_nomad || c.0 != "clients.down");
-        outcome.counters.extend(counters.map(Counter::from));
-        outcome.add_expectations("writes", self.writes);
+            self.counts.list().filter(|c| self.is_nomad || c.metric != &metrics::CLIENTS_DOWN);
+        outcome.counters.extend(counters);
+        outcome.add_expectations(&family::WRITES, self.writes);
 
         let curve = |curve, subject: &str, points: &[(Nanos, f64)]| Curve {
             curve,

@@ -9,7 +9,6 @@ mod dns;
 mod locks;
 mod log;
 mod measures;
-mod metrics;
 mod wan;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -36,10 +35,12 @@ use crate::{
 };
 use apps::{AgentState, Apps};
 use measures::AgentMeasures;
-pub use metrics::{
-    APPLICATION_METRICS, AgentCounts, DnsCounts, FAMILIES, LOCK_STATES, LockCounts, METRICS, ROLES,
-    STAGES,
-};
+
+/// The values of the `raft.role` curve, in order from 0.
+pub const ROLES: [&str; 5] = ["down", "non-voter", "follower", "candidate", "leader"];
+/// The values of the `locks.state` curve, in order from 0.
+pub const LOCK_STATES: [&str; 4] =
+    ["not running", "waiting", "holding", "holding without a session"];
 
 /// RNG stream number for the choice of the first leader.
 const LEADER_STREAM: u64 = 52;

@@ -2,6 +2,7 @@
 
 use super::Agents;
 use crate::{
+    metrics,
     outcome::{Counter, Gauge, Outcome, Sample},
     plan::{Cluster, Group, Plan},
 };
@@ -35,10 +36,15 @@ impl Agents {
 
 /// Adds the WAN pool's main metrics to a run's outcome, under their own names.
 pub(super) fn add_metrics(wan: &Outcome, outcome: &mut Outcome) {
-    let detections = wan.samples.iter().filter(|sample| sample.metric == "detection.all");
-    outcome.samples.extend(detections.map(|s| Sample { metric: "wan.detection", ..s.clone() }));
-    let deaths = wan.counters.iter().filter(|c| c.metric == "false_positives.episodes");
-    outcome.counters.extend(deaths.map(|c| Counter { metric: "wan.false_positives", ..*c }));
-    let bandwidth = wan.gauges.iter().filter(|g| g.metric == "bandwidth.node" && g.count > 0);
-    outcome.gauges.extend(bandwidth.map(|g| Gauge { metric: "wan.bandwidth", ..*g }));
+    let detections = wan.samples.iter().filter(|sample| sample.metric == &metrics::DETECTION_ALL);
+    outcome
+        .samples
+        .extend(detections.map(|s| Sample { metric: &metrics::WAN_DETECTION, ..s.clone() }));
+    let deaths = wan.counters.iter().filter(|c| c.metric == &metrics::FALSE_POSITIVES);
+    outcome
+        .counters
+        .extend(deaths.map(|c| Counter { metric: &metrics::WAN_FALSE_POSITIVES, ..*c }));
+    let bandwidth =
+        wan.gauges.iter().filter(|g| g.metric == &metrics::BANDWIDTH_NODE && g.count > 0);
+    outcome.gauges.extend(bandwidth.map(|g| Gauge { metric: &metrics::WAN_BANDWIDTH, ..*g }));
 }

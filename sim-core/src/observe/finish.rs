@@ -16,7 +16,8 @@ use crate::{
     Slot,
     digest::Digest,
     host::{Host, Traffic},
-    outcome::{Counter, Gauge, Incident, Metric, Outcome},
+    metrics::{self, Metric, Precondition, family},
+    outcome::{Gauge, Outcome},
     plan::{Plan, When},
 };
 
@@ -28,7 +29,6 @@ impl<M: MeasureSet> MetricsCollector<M> {
         seed: u64,
         digest: &Digest,
         cluster: &ClusterRef<'_>,
-        catalogue: &[Metric],
     ) -> Outcome {
         // Total uptime of all slots, which is the denominator for counter rates.
         let exposure = self.levels.finish(cluster.now);
@@ -43,13 +43,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
             simulated: cluster.now.since_start(),
             exposure,
             happened: std::mem::take(&mut self.happened),
-            counters: self.counts.list().map(Counter::from).to_vec(),
+            counters: self.counts.list().collect(),
             gauges: self.gauges(plan, cluster),
             unlisted: self.results.unlisted(&self.entry_ids),
             ..Outcome::default()
         };
-        outcome.add_expectations("detections", self.results.detections);
-        outcome.add_expectations("updates", self.results.updates);
+        outcome.add_expectations(&family::DETECTIONS, self.results.detections);
+        outcome.add_expectations(&family::UPDATES, self.results.updates);
         let came: BTreeSet<&str> = outcome.happened.iter().map(|h| h.occurrence.as_str()).collect();
         let waited = plan.timeline.iter().filter(|entry| matches!(entry.when, When::After { .. }));
         let absent = waited.map(|entry| &entry.id).filter(|id| !came.contains(id.as_str()));
@@ -60,11 +60,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         outcome.curves.extend(self.levels.curves());
         let end = RunEnd { cluster, levels: &self.levels, convergence: &self.convergence };
         self.delegates.each_mut().for_each(|m| m.finish(&end, &mut outcome));
-        self.samples.finish(cluster, name, catalogue, &mut outcome);
+        self.samples.finish(cluster, name, &mut outcome);
         self.list_incidents(cluster, &mut outcome);
         self.list_preconditions(&mut outcome);
-        let catalogue_index = |t: &Incident| catalogue.iter().position(|m| m.name == t.metric);
-        outcome.troubles.sort_by_key(catalogue_index);
+        outcome.troubles.sort_by_cached_key(|t| metrics::metric(&t.metric).map(Metric::position));
         outcome
     }
 
@@ -73,17 +72,17 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let ran = |verbs: &[&str]| {
             outcome.happened.iter().any(|h| h.count > 0 && verbs.contains(&h.verb.as_str()))
         };
-        let left = outcome.samples.iter().any(|sample| sample.metric == "leave.time")
-            || outcome.histograms.iter().any(|histogram| histogram.metric == "leave.time");
+        let left = outcome.samples.iter().any(|sample| sample.metric == &metrics::LEAVE_TIME)
+            || outcome.histograms.iter().any(|histogram| histogram.metric == &metrics::LEAVE_TIME);
         let stopped = left || ran(&["crash", "restart", "rolling-restart", "set-config"]);
-        for (name, occurred) in [
-            ("leave", left),
-            ("leave intent", left || ran(&["force-leave"])),
-            ("stop", stopped && self.convergence.active_nodes > 0),
-            ("key operation", ran(&["rotate-key"])),
-            ("separate clusters", self.reachability.has_separate_clusters()),
+        for (precondition, occurred) in [
+            (Precondition::Leave, left),
+            (Precondition::LeaveIntent, left || ran(&["force-leave"])),
+            (Precondition::Stop, stopped && self.convergence.active_nodes > 0),
+            (Precondition::KeyOperation, ran(&["rotate-key"])),
+            (Precondition::SeparateClusters, self.reachability.has_separate_clusters()),
         ] {
-            outcome.add_precondition(name, occurred);
+            outcome.add_precondition(precondition, occurred);
         }
     }
 
@@ -91,22 +90,22 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// the delegates' incidents.
     fn list_incidents(&mut self, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
         let kinds = [
-            &mut self.false_positives,
-            &mut self.stale_deaths,
-            &mut self.partition_deaths,
-            &mut self.foreign_members,
-            &mut self.left_as_failed,
-            &mut self.conflicts,
+            (&metrics::FALSE_POSITIVES, self.false_positives.finish(cluster.now)),
+            (&metrics::STALE_DEATHS, self.stale_deaths.finish(cluster.now)),
+            (&metrics::PARTITION_DEATHS, self.partition_deaths.finish(cluster.now)),
+            (&metrics::FOREIGN_MEMBERS, self.foreign_members.finish(cluster.now)),
+            (&metrics::LEFT_AS_FAILED, self.left_as_failed.finish(cluster.now)),
+            (&metrics::NAME_CONFLICTS, self.conflicts.finish(cluster.now)),
+            (&metrics::MISSED, self.results.missed(cluster.now)),
         ];
-        let incidents = kinds.into_iter().map(|incidents| incidents.finish(cluster.now));
-        for (incidents, dropped) in incidents.chain([self.results.missed(cluster.now)]) {
+        for (metric, (incidents, dropped)) in kinds {
             outcome.unlisted.troubles += dropped;
             let name = |occurrence: Option<_>| {
                 occurrence.map_or_else(String::new, |o| occurrence_name(&self.entry_ids, o))
             };
             outcome.troubles.extend(incidents.iter().map(|one| {
                 let occurrence = name(one.occurrence);
-                one.with_names(occurrence, &self.levels.processes, cluster)
+                one.with_names(metric, occurrence, &self.levels.processes, cluster)
             }));
         }
     }
@@ -118,13 +117,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let none = RawSample { began: Time::ZERO, member: None, occurrence: None, value: None };
         let (began, value) = self.convergence_time.finish(self.is_partitioned());
         let samples = &mut self.samples;
-        samples.push("convergence", RawSample { began, value, ..none });
+        samples.push(&metrics::CONVERGENCE, RawSample { began, value, ..none });
         for heal in &self.heals {
             let occurrence = Some(heal.occurrence);
-            samples.push("heal", RawSample { began: heal.began, occurrence, ..none });
+            samples.push(&metrics::HEAL, RawSample { began: heal.began, occurrence, ..none });
         }
         for (&(member, _), &began) in &self.pending_leaves {
-            samples.push("leave.time", RawSample { began, member: Some(member), ..none });
+            samples.push(&metrics::LEAVE_TIME, RawSample { began, member: Some(member), ..none });
         }
     }
 
@@ -136,18 +135,21 @@ impl<M: MeasureSet> MetricsCollector<M> {
             })
         };
         let mut gauges = vec![
-            gauge("bandwidth.node", rates(Host::total_bytes_sent)),
-            gauge("bandwidth.node.probe", rates(|h| h.bytes_sent(Traffic::Probe))),
-            gauge("bandwidth.node.gossip", rates(|h| h.bytes_sent(Traffic::Gossip))),
-            gauge("bandwidth.node.pushpull", rates(|h| h.bytes_sent(Traffic::PushPull))),
-            gauge("bandwidth.node.stream_ping", rates(|h| h.bytes_sent(Traffic::StreamPing))),
+            gauge(&metrics::BANDWIDTH_NODE, rates(Host::total_bytes_sent)),
+            gauge(&metrics::BANDWIDTH_NODE_PROBE, rates(|h| h.bytes_sent(Traffic::Probe))),
+            gauge(&metrics::BANDWIDTH_NODE_GOSSIP, rates(|h| h.bytes_sent(Traffic::Gossip))),
+            gauge(&metrics::BANDWIDTH_NODE_PUSHPULL, rates(|h| h.bytes_sent(Traffic::PushPull))),
+            gauge(
+                &metrics::BANDWIDTH_NODE_STREAM_PING,
+                rates(|h| h.bytes_sent(Traffic::StreamPing)),
+            ),
         ];
         let labels = plan.cluster.groups.iter().flat_map(|group| &group.labels);
         let zones: BTreeSet<_> = labels.filter(|(key, _)| key == "zone").collect();
         if zones.len() > 1 {
-            gauges.push(gauge("bandwidth.zone", rates(|h| h.cross_zone_bytes)));
+            gauges.push(gauge(&metrics::BANDWIDTH_ZONE, rates(|h| h.cross_zone_bytes)));
         }
-        gauges.push(gauge("packets.node", rates(|h| u64::from(h.hot.datagrams_sent))));
+        gauges.push(gauge(&metrics::PACKETS_NODE, rates(|h| u64::from(h.hot.datagrams_sent))));
         gauges.extend(self.levels.gauges(cluster.now));
         gauges
     }

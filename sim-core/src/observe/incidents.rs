@@ -11,12 +11,11 @@ use super::{
     ClusterRef, MAX_LISTED_NAMES, changes::Occurrence, process_table::ProcessTable,
     slot_bits::SlotBits,
 };
-use crate::{Slot, outcome::Incident};
+use crate::{Slot, metrics::Metric, outcome::Incident};
 
 /// The incidents for one metric.
 #[derive(Debug, Default)]
 pub struct Incidents {
-    metric: &'static str,
     /// Open incidents, indexed by member. Grows on demand.
     open: Vec<Option<Box<OpenIncident>>>,
     worst: WorstIncidents,
@@ -39,8 +38,6 @@ struct OpenIncident {
 /// An incident that ended or lasted until the end of the run.
 #[derive(Clone, Debug)]
 pub struct RawIncident {
-    /// The name of the incident's counter.
-    pub metric: &'static str,
     /// The timeline occurrence that the incident belongs to, if any.
     pub occurrence: Option<Occurrence>,
     /// The affected member.
@@ -68,13 +65,14 @@ impl RawIncident {
     /// Resolves the incident's IDs to names. `occurrence` is the name of its occurrence.
     pub fn with_names(
         &self,
+        metric: &Metric,
         occurrence: String,
         processes: &ProcessTable,
         cluster: &ClusterRef<'_>,
     ) -> Incident {
         let name = |&slot: &Slot| processes.name_at(slot, self.from, cluster);
         Incident {
-            metric: self.metric.to_owned(),
+            metric: metric.name.to_owned(),
             occurrence,
             subject: cluster.member_name(self.member),
             from: self.from.since_start(),
@@ -136,9 +134,9 @@ impl OpenIncident {
 }
 
 impl Incidents {
-    /// Creates a tracker for a metric that keeps at most `max` incidents.
-    pub const fn new(metric: &'static str, max: usize) -> Self {
-        Self { metric, open: Vec::new(), worst: WorstIncidents::new(max) }
+    /// Creates a tracker that keeps at most `max` incidents.
+    pub const fn new(max: usize) -> Self {
+        Self { open: Vec::new(), worst: WorstIncidents::new(max) }
     }
 
     /// Records that an observer now has an incorrect view of a member. Returns whether this opens a
@@ -208,7 +206,6 @@ impl Incidents {
 
     fn keep(&mut self, member: MemberId, incident: &OpenIncident, until: Option<Time>) {
         self.worst.add(RawIncident {
-            metric: self.metric,
             occurrence: None,
             member,
             from: incident.from,
@@ -251,7 +248,7 @@ mod tests {
 
     #[test]
     fn an_incident_lasts_until_its_last_observer_is_removed() {
-        let mut incidents = Incidents::new("m", 8);
+        let mut incidents = Incidents::new(8);
         assert!(
             incidents.add_observer(M, Slot(1), Time(100), 9)
                 && !incidents.add_observer(M, Slot(2), Time(110), 9)
@@ -276,7 +273,7 @@ mod tests {
 
     #[test]
     fn only_the_worst_incidents_are_listed() {
-        let mut incidents = Incidents::new("m", 4);
+        let mut incidents = Incidents::new(4);
         for i in 0..100 {
             incidents.add_observer(MemberId(i), Slot(0), Time::ZERO, 1);
             incidents.close(MemberId(i), Time(u64::from(i * 37 % 100)));

@@ -7,6 +7,7 @@ use super::process_table::ProcessTable;
 use crate::{
     Slot,
     host::Traffic,
+    metrics::{self, Metric},
     outcome::{Curve, Gauge},
     plan::Plan,
 };
@@ -266,9 +267,9 @@ impl Levels {
     pub fn gauges(&self, end: Time) -> [Gauge; 3] {
         let uptime = |slot| self.uptime(slot);
         [
-            gauge("health.score", self.health_scores.means(end, uptime)),
-            gauge("queue.depth", self.queues.means(end, uptime)),
-            gauge("queue.depth.max", self.queues.maxima(uptime)),
+            gauge(&metrics::HEALTH_SCORE, self.health_scores.means(end, uptime)),
+            gauge(&metrics::QUEUE_DEPTH, self.queues.means(end, uptime)),
+            gauge(&metrics::QUEUE_DEPTH_MAX, self.queues.maxima(uptime)),
         ]
     }
 
@@ -286,7 +287,7 @@ impl Levels {
 }
 
 /// Builds a gauge from each node's level and uptime. The mean is weighted by uptime.
-pub fn gauge(metric: &'static str, levels: impl Iterator<Item = (f64, Nanos)>) -> Gauge {
+pub fn gauge(metric: &'static Metric, levels: impl Iterator<Item = (f64, Nanos)>) -> Gauge {
     let mut gauge = Gauge::new(metric);
     let (mut integral, mut time) = (0.0, 0.0);
     for (level, uptime) in levels {

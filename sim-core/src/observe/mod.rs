@@ -6,7 +6,6 @@
 
 mod changes;
 mod convergence;
-mod counts;
 pub(crate) mod coverage;
 mod events;
 mod false_positives;
@@ -40,6 +39,7 @@ use crate::{
     Slot,
     expectation::Deadline,
     host::{Host, Traffic},
+    metrics::{self, Counts},
     net::Net,
     outcome::{self, PerformedEntry},
     plan::{Action, EntryIndex, Plan},
@@ -49,7 +49,6 @@ use crate::{
 use changes::Change;
 pub use changes::{ChangeKind, Occurrence};
 use convergence::{Convergence, ConvergenceTime};
-pub use counts::Counts;
 use coverage::{Coverage, MAX_EXACT_NODES};
 use false_positives::{Accusations, Declarations, FaultTimes};
 use heal::Heal;
@@ -239,12 +238,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 .timeline
                 .iter()
                 .any(|entry| matches!(entry.action, Action::Join { name_of: Some(_), .. })),
-            false_positives: Incidents::new("false_positives.episodes", max_incidents),
-            stale_deaths: Incidents::new("stale_deaths.records", max_incidents),
-            partition_deaths: Incidents::new("partition_deaths", max_incidents),
-            foreign_members: Incidents::new("foreign_members", max_incidents),
-            left_as_failed: Incidents::new("left_as_failed", max_incidents),
-            conflicts: Incidents::new("name_conflicts", max_incidents),
+            false_positives: Incidents::new(max_incidents),
+            stale_deaths: Incidents::new(max_incidents),
+            partition_deaths: Incidents::new(max_incidents),
+            foreign_members: Incidents::new(max_incidents),
+            left_as_failed: Incidents::new(max_incidents),
+            conflicts: Incidents::new(max_incidents),
             declarations: Declarations::new(plan),
             samples: Samples::new(large),
             results: Results::new(large),
@@ -453,7 +452,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let is_over = |heal: &mut Heal| heal.healed_at.is_some() || !heal.has_pairs();
         for Heal { occurrence, began, healed_at, .. } in self.heals.extract_if(.., is_over) {
             let (occurrence, value) = (Some(occurrence), healed_at.map(|healed| healed - began));
-            self.samples.push("heal", RawSample { began, member: None, occurrence, value });
+            self.samples.push(&metrics::HEAL, RawSample { began, member: None, occurrence, value });
         }
     }
 
@@ -462,7 +461,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub fn leave_ended(&mut self, slot: Slot, member: MemberId, value: Option<Nanos>) {
         if let Some(began) = self.pending_leaves.remove(&(member, slot)) {
             let sample = RawSample { began, member: Some(member), occurrence: None, value };
-            self.samples.push("leave.time", sample);
+            self.samples.push(&metrics::LEAVE_TIME, sample);
         }
     }
 

@@ -20,13 +20,19 @@ use super::{
 use crate::{
     Slot,
     expectation::Tally,
-    metric_table::spread_times,
-    outcome::{BeliefTimeline, BelievedStatus, Curve, Metric, Unlisted},
+    metrics::{self, Metric},
+    outcome::{BeliefTimeline, BelievedStatus, Curve, Unlisted},
     plan::EntryIndex,
 };
 
 /// Metrics for the time that a change takes to reach the other nodes.
-pub(crate) const DISSEMINATION: [Metric; 5] = spread_times!("dissemination", "an update");
+const DISSEMINATION: [&Metric; 5] = [
+    &metrics::DISSEMINATION_T50,
+    &metrics::DISSEMINATION_T90,
+    &metrics::DISSEMINATION_T99,
+    &metrics::DISSEMINATION_T999,
+    &metrics::DISSEMINATION_T100,
+];
 
 /// Limits on how much a run lists for each timeline event.
 #[derive(Clone, Copy, Debug, Default)]
@@ -187,7 +193,7 @@ impl Results {
         if !scripted {
             // Refutations can happen at any time, so one that is not due yet is not a failure.
             if let Some([.., all]) = times.filter(|[.., all]| all.is_some() || tally.missed > 0) {
-                samples.push("refutation.time", sample(all));
+                samples.push(&metrics::REFUTATION_TIME, sample(all));
             }
             return;
         }
@@ -195,7 +201,6 @@ impl Results {
         *if crash { &mut self.detections } else { &mut self.updates } += tally;
         if !missed.is_empty() {
             self.missed.add(RawIncident {
-                metric: "missed",
                 occurrence: Some(occurrence),
                 member,
                 from: began,
@@ -212,16 +217,16 @@ impl Results {
         }
         if crash && !unknown_to_all {
             let since = |instant: Option<Time>| instant.map(|i| i - began);
-            samples.push("detection.suspect", sample(since(first_suspected)));
-            samples.push("detection.first", sample(since(first_dead)));
+            samples.push(&metrics::DETECTION_SUSPECT, sample(since(first_suspected)));
+            samples.push(&metrics::DETECTION_FIRST, sample(since(first_dead)));
         }
         let Some(times) = times else { return };
         if crash {
             let [.., all] = times;
-            samples.push("detection.all", sample(all));
+            samples.push(&metrics::DETECTION_ALL, sample(all));
         } else {
-            for (metric, time) in DISSEMINATION.iter().zip(times) {
-                samples.push(metric.name, sample(time));
+            for (metric, time) in DISSEMINATION.into_iter().zip(times) {
+                samples.push(metric, sample(time));
             }
         }
         self.tallies.entry(occurrence.entry).or_default().ended += 1;

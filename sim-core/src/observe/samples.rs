@@ -10,7 +10,10 @@ use std::collections::BTreeMap;
 use wavetank_protocol::{Time, belief::MemberId};
 
 use super::{ClusterRef, changes::Occurrence};
-use crate::outcome::{Histogram, Metric, Outcome, Sample};
+use crate::{
+    metrics::{METRICS, Metric},
+    outcome::{Histogram, Outcome, Sample},
+};
 
 /// Maximum number of individually stored samples per metric.
 const MAX_SAMPLES: usize = 1 << 16;
@@ -44,7 +47,7 @@ pub struct Samples {
 /// The samples for one [`crate::outcome::MetricKind::Trend`] metric.
 #[derive(Debug)]
 struct Trend {
-    metric: &'static str,
+    metric: &'static Metric,
     raw: Vec<RawSample>,
     /// A histogram of all samples, used once there are too many for `raw`.
     buckets: Option<Buckets>,
@@ -57,7 +60,7 @@ impl Samples {
     }
 
     /// Adds a sample for a metric.
-    pub fn push(&mut self, metric: &'static str, sample: RawSample) {
+    pub fn push(&mut self, metric: &'static Metric, sample: RawSample) {
         let known = self.trends.iter().position(|t| t.metric == metric);
         let index = known.unwrap_or_else(|| {
             self.trends.push(Trend { metric, raw: Vec::new(), buckets: None });
@@ -80,10 +83,10 @@ impl Samples {
         &mut self,
         cluster: &ClusterRef<'_>,
         name: impl Fn(Occurrence) -> String,
-        catalogue: &[Metric],
+
         Outcome { samples, histograms, .. }: &mut Outcome,
     ) {
-        for metric in catalogue.iter().map(|m| m.name) {
+        for &metric in METRICS.iter() {
             let of_metric = || samples.iter().filter(|s| s.metric == metric);
             if of_metric().count() > self.max {
                 histograms.push(Buckets::of(of_metric().map(|s| s.value)).histogram(metric));
@@ -101,12 +104,11 @@ impl Samples {
                 value: s.value,
             }));
         }
-        let catalogue_index = |metric: &str| catalogue.iter().position(|m| m.name == metric);
         samples.sort_by(|a, b| {
             (a.time, &a.subject, &a.occurrence).cmp(&(b.time, &b.subject, &b.occurrence))
         });
-        samples.sort_by_cached_key(|sample| catalogue_index(sample.metric));
-        histograms.sort_by_key(|h| catalogue_index(h.metric));
+        samples.sort_by_cached_key(|sample| sample.metric.position());
+        histograms.sort_by_key(|h| h.metric.position());
     }
 }
 
@@ -117,14 +119,14 @@ pub struct NamedSamples {
     pub list: Vec<Sample>,
     /// For each metric, the number of listed samples and, once the limit is exceeded, a histogram
     /// of all samples.
-    trends: BTreeMap<&'static str, (usize, Option<Buckets>)>,
+    trends: BTreeMap<&'static str, (&'static Metric, usize, Option<Buckets>)>,
 }
 
 impl NamedSamples {
     /// Adds a sample.
     pub fn push(&mut self, sample: Sample) {
         let metric = sample.metric;
-        let (listed, buckets) = self.trends.entry(metric).or_default();
+        let (_, listed, buckets) = self.trends.entry(metric.name).or_insert((metric, 0, None));
         if let Some(buckets) = buckets {
             buckets.add(sample.value);
             return;
@@ -140,7 +142,7 @@ impl NamedSamples {
     /// Moves all samples to the outcome.
     pub fn finish(&mut self, outcome: &mut Outcome) {
         outcome.samples.append(&mut self.list);
-        for (metric, (_, buckets)) in std::mem::take(&mut self.trends) {
+        for (metric, _, buckets) in std::mem::take(&mut self.trends).into_values() {
             outcome.histograms.extend(buckets.map(|buckets| buckets.histogram(metric)));
         }
     }
@@ -181,7 +183,7 @@ impl Buckets {
         self.min_max = Some((least.min(value), greatest.max(value)));
     }
 
-    fn histogram(mut self, metric: &'static str) -> Histogram {
+    fn histogram(mut self, metric: &'static Metric) -> Histogram {
         let mut values = Vec::with_capacity(self.by_mantissa.len() + 2);
         // The minimum and maximum get their own entries.
         let mut take = |end: u64| {
@@ -210,6 +212,7 @@ mod tests {
     use wavetank_protocol::rng::{Rng, chacha};
 
     use super::*;
+    use crate::metrics;
 
     #[test]
     fn a_histogram_keeps_extremes_counts_and_mean() {
@@ -225,7 +228,7 @@ mod tests {
         let exact = mean(&mut values.iter().map(|v| (*v, 1)));
         let mut buckets = Buckets::of(values.iter().copied().map(Some));
         buckets.add(None);
-        let histogram = buckets.histogram("heal");
+        let histogram = buckets.histogram(&metrics::HEAL);
         assert_eq!(histogram.missing, 1);
         assert!((mean(&mut histogram.values.iter().copied()) - exact).abs() < 1.0);
         values.sort_unstable();
@@ -247,7 +250,7 @@ mod tests {
     fn a_histogram_counts_each_value_exactly_once() {
         let histogram_of = |values: &[u64]| {
             let buckets = Buckets::of(values.iter().copied().map(Some));
-            buckets.histogram("heal").values
+            buckets.histogram(&metrics::HEAL).values
         };
         assert_eq!(histogram_of(&[]), []);
         assert_eq!(histogram_of(&[7]), [(7, 1)]);
@@ -260,7 +263,7 @@ mod tests {
         let (mut samples, mut outcome) = (NamedSamples::default(), Outcome::default());
         for time in 0..70_000 {
             let (occurrence, subject, observer) = Default::default();
-            let (metric, value) = ("event.t50", Some(time));
+            let (metric, value) = (&metrics::EVENT_T50, Some(time));
             samples.push(Sample { metric, occurrence, subject, observer, time, value });
         }
         assert!(samples.list.is_empty());
@@ -276,7 +279,7 @@ mod tests {
         for began in 0..3000 {
             let value = (began % 10 > 0).then_some(began);
             samples.push(
-                "refutation.time",
+                &metrics::REFUTATION_TIME,
                 RawSample { began: Time(began), member: None, occurrence: None, value },
             );
         }

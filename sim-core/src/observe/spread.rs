@@ -21,6 +21,7 @@ use super::{
 use crate::{
     Slot,
     expectation::Tally,
+    metrics::{FAMILIES, Family, Metric},
     outcome::{Curve, Incident, Outcome, Sample},
 };
 
@@ -43,22 +44,19 @@ fn entry_name(occurrence: &str) -> &str {
 
 /// Identifies a message. Nodes treat messages with equal keys as the same message.
 pub trait SpreadKey: Copy + Debug + Eq + Hash {
-    /// Returns the metric names for this kind of message.
+    /// Returns the metrics for this kind of message.
     fn kind(self) -> &'static SpreadKind;
 }
 
-/// The metric names for one kind of message.
+/// The metrics for one kind of message.
 #[derive(Debug)]
 pub struct SpreadKind {
-    /// The name of the family of expectations.
-    pub family: &'static str,
+    /// The family of expectations, with the counter for nodes that never receive the message.
+    pub family: &'static Family,
     /// The curve for the number of nodes that have the message. An empty name means no curve.
     pub curve: &'static str,
-    /// The metrics for the time to reach 50%, 90%, 99%, 99.9% and 100% of nodes. An empty name
-    /// means no metric.
-    pub times: [&'static str; 5],
-    /// The counter for nodes that never receive the message.
-    pub missed: &'static str,
+    /// The metrics for the time to reach 50%, 90%, 99%, 99.9% and 100% of nodes.
+    pub times: [Option<&'static Metric>; 5],
 }
 
 /// Totals for all messages of one family.
@@ -150,7 +148,7 @@ impl<K: SpreadKey> Spreads<K> {
                 && spread.coverage.mark_reached(slot, now)
             {
                 if by_push_pull {
-                    self.totals.entry(key.kind().family).or_default().by_push_pull += 1;
+                    self.totals.entry(key.kind().family.name).or_default().by_push_pull += 1;
                 }
                 known.extend(spread.coverage.is_known().then_some(index));
             }
@@ -251,14 +249,14 @@ impl<K: SpreadKey> Spreads<K> {
         let kind = spread.key.kind();
         let CoverageResult { tally, mut missed, is_late, height, times, points } =
             spread.coverage.finish(why, now);
-        let totals = self.totals.entry(kind.family).or_default();
+        let totals = self.totals.entry(kind.family.name).or_default();
         totals.sent += 1;
         totals.late += u64::from(is_late);
         totals.tally += tally;
         if tally.missed > 0 {
             missed.truncate(MAX_LISTED_NAMES);
             let incident = Incident {
-                metric: kind.missed.to_owned(),
+                metric: kind.family.missed.name.to_owned(),
                 occurrence: spread.occurrence_name.clone(),
                 subject: spread.subject.clone(),
                 from: spread.began.since_start(),
@@ -271,7 +269,7 @@ impl<K: SpreadKey> Spreads<K> {
         }
         let Some(times) = times else { return };
         let times = kind.times.into_iter().zip(times);
-        for (metric, value) in times.filter(|(metric, _)| !metric.is_empty()) {
+        for (metric, value) in times.filter_map(|(metric, value)| Some((metric?, value))) {
             self.samples.push(Sample {
                 metric,
                 occurrence: spread.occurrence_name.clone(),
@@ -299,12 +297,12 @@ impl<K: SpreadKey> Spreads<K> {
         });
     }
 
-    /// Ends all measurements and adds them to the outcome. Returns the totals by family name.
+    /// Ends all measurements and adds them to the outcome. Returns the totals by family.
     pub fn finish(
         &mut self,
         end: &RunEnd<'_>,
         outcome: &mut Outcome,
-    ) -> impl Fn(&str) -> Totals + use<K> {
+    ) -> impl Fn(&Family) -> Totals + use<K> {
         for spread in std::mem::take(&mut self.open).into_iter().flatten() {
             self.add_result(spread, Ending::RunEnded, end.cluster.now);
         }
@@ -318,10 +316,11 @@ impl<K: SpreadKey> Spreads<K> {
         outcome.curves.append(&mut self.curves);
         outcome.unlisted.curves.extend(std::mem::take(&mut self.without_curve));
         let totals = std::mem::take(&mut self.totals);
-        for (family, totals) in &totals {
-            outcome.add_expectations(family, totals.tally);
+        let of = move |family: &Family| totals.get(family.name).copied().unwrap_or_default();
+        for family in FAMILIES {
+            outcome.add_expectations(family, of(family).tally);
         }
-        move |family| totals.get(family).copied().unwrap_or_default()
+        of
     }
 }
 
@@ -330,6 +329,7 @@ mod tests {
     use wavetank_protocol::Nanos;
 
     use super::*;
+    use crate::metrics;
     use crate::{expectation::Deadline, observe::slot_bits::SlotBits};
 
     const DEADLINE: Deadline = Deadline { due: 60, expires: 1000 };
@@ -341,8 +341,18 @@ mod tests {
 
     impl SpreadKey for Event {
         fn kind(self) -> &'static SpreadKind {
-            const TIMES: [&str; 5] = ["t50", "t90", "t99", "t999", "t100"];
-            &SpreadKind { family: "events", curve: "event", times: TIMES, missed: "missed" }
+            const KIND: SpreadKind = SpreadKind {
+                family: &metrics::family::EVENTS,
+                curve: "event",
+                times: [
+                    Some(&metrics::EVENT_T50),
+                    Some(&metrics::EVENT_T90),
+                    Some(&metrics::EVENT_T99),
+                    Some(&metrics::EVENT_T999),
+                    Some(&metrics::EVENT_T100),
+                ],
+            };
+            &KIND
         }
     }
 
@@ -369,7 +379,7 @@ mod tests {
         }
     }
 
-    fn value(spreads: &Spreads<Event>, metric: &str, nth: usize) -> Option<Nanos> {
+    fn value(spreads: &Spreads<Event>, metric: &Metric, nth: usize) -> Option<Nanos> {
         let mut samples = spreads.samples.list.iter().filter(|s| s.metric == metric);
         samples.nth(nth).expect("the sample exists").value
     }
@@ -387,8 +397,8 @@ mod tests {
         assert!(!spreads.has_complete());
         spreads.stopped(Slot(4), Time(150), |_| true);
         assert_eq!(spreads.take_complete(), [0]);
-        assert_eq!(value(&spreads, "t50", 0), Some(30));
-        assert_eq!(value(&spreads, "t100", 0), Some(50));
+        assert_eq!(value(&spreads, &metrics::EVENT_T50, 0), Some(30));
+        assert_eq!(value(&spreads, &metrics::EVENT_T100, 0), Some(50));
         assert_eq!(spreads.curves[0].members, 4);
         assert_eq!(spreads.curves[0].points, [(0, 1.0), (10, 2.0), (30, 3.0), (50, 4.0)]);
         assert!(spreads.open.is_empty() && spreads.by_key.is_empty());
@@ -404,9 +414,9 @@ mod tests {
         spreads.heard(what, Slot(2), BY_GOSSIP, Time(105));
         spreads.begin(spread(1, Slot(1), Time(110), what, &[0, 2]));
         assert_eq!(spreads.take_complete(), [1]);
-        assert_eq!(value(&spreads, "t100", 0), Some(0));
+        assert_eq!(value(&spreads, &metrics::EVENT_T100, 0), Some(0));
         spreads.heard(what, Slot(1), BY_GOSSIP, Time(120));
-        assert_eq!(value(&spreads, "t100", 1), Some(20));
+        assert_eq!(value(&spreads, &metrics::EVENT_T100, 1), Some(20));
     }
 
     #[test]

@@ -61,7 +61,7 @@ use crate::{
     arena::Block,
     net::DropReason,
     observe::Occurrence,
-    outcome::{Metric, Outcome},
+    outcome::Outcome,
     plan::{EntryIndex, Plan},
     queue::{self, Class, Key},
     views::{NodeView, Views},
@@ -271,11 +271,11 @@ impl Pool<'_> {
         }
     }
 
-    /// Ends the run and returns the pool's outcome, with its lists in the order of `catalog`.
-    pub(crate) fn into_outcome(mut self, catalog: &[Metric]) -> Outcome {
+    /// Ends the run and returns the pool's outcome.
+    pub(crate) fn into_outcome(mut self) -> Outcome {
         self.finish_delegates();
         let (cluster, digest) = (cluster_ref!(self), &self.kernel.digest);
-        self.kernel.metrics.finish(&self.plan, self.seed, digest, &cluster, catalog)
+        self.kernel.metrics.finish(&self.plan, self.seed, digest, &cluster)
     }
 
     /// Returns the current simulated time.
@@ -300,7 +300,7 @@ impl Pool<'_> {
     }
 
     /// Returns the current counter values.
-    pub fn counts(&self) -> &crate::observe::Counts {
+    pub fn counts(&self) -> &crate::metrics::Counts {
         &self.kernel.metrics.counts
     }
 

@@ -8,7 +8,7 @@ use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
-    observe::Counts,
+    metrics::Counts,
     outcome::Outcome,
     plan::Plan,
     watch::{self, EventContext, Watch},
@@ -114,8 +114,8 @@ const BEGIN_NS: Time = Time(BEGIN as u64 * SECOND);
 impl Run {
     /// Returns a counter's increase during the measurement.
     pub fn count(&self, metric: &str) -> f64 {
-        let counter = self.outcome.counters.iter().find(|c| c.metric == metric);
-        let before = self.before.list().iter().find(|c| c.0 == metric).map_or(0, |c| c.1);
+        let counter = self.outcome.counters.iter().find(|c| c.metric.name == metric);
+        let before = self.before.list().find(|c| c.metric.name == metric).map_or(0, |c| c.count);
         counter.map_or(f64::NAN, |c| (c.count - before) as f64)
     }
 }
@@ -179,7 +179,7 @@ fn measures_of_loss(values: [f64; 9]) -> Vec<Measure> {
 }
 
 fn gauge_mean(outcome: &Outcome, metric: &str) -> f64 {
-    let gauge = outcome.gauges.iter().find(|g| g.metric == metric);
+    let gauge = outcome.gauges.iter().find(|g| g.metric.name == metric);
     gauge.map_or(f64::NAN, |g| g.sum / g.count as f64)
 }
 
@@ -426,7 +426,7 @@ pub fn run_partition(plan: &Plan, seed: u64, until: f64) -> PartitionResult {
     let last = |mine: bool| {
         during.iter().rfind(|d| side(d.observer) == mine).map_or(f64::NAN, |d| seconds(d.at))
     };
-    let heal = outcome.samples.iter().find(|s| s.metric == "heal");
+    let heal = outcome.samples.iter().find(|s| s.metric.name == "heal");
     PartitionResult {
         first,
         all: [last(true), last(false)],

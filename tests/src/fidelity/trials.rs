@@ -216,7 +216,7 @@ impl Case {
                     let sample = outcome
                         .samples
                         .iter()
-                        .find(|s| s.metric == metric(column) && s.occurrence == event);
+                        .find(|s| s.metric.name == metric(column) && s.occurrence == event);
                     let value = sample.and_then(|s| s.value).map(ms);
                     value.filter(|v| self.trial == Trial::Crash || *v <= GOSSIP_LIMIT_MS)
                 };

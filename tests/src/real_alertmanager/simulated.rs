@@ -59,7 +59,8 @@ pub fn runs(case: &Case, version: &str, seeds: u64) -> Result<Vec<Found>, String
 }
 
 fn found(case: &Case, outcome: &Outcome) -> Found {
-    let samples = |metric: &'static str| outcome.samples.iter().filter(move |s| s.metric == metric);
+    let samples =
+        |metric: &'static str| outcome.samples.iter().filter(move |s| s.metric.name == metric);
     if case.alerts.is_none() {
         let in_time = |time: &u64| *time < LATE * 1_000_000;
         let times = samples("silences.t100").map(|sample| sample.value.filter(in_time));
@@ -67,7 +68,7 @@ fn found(case: &Case, outcome: &Outcome) -> Found {
     }
     let again = samples("notifications.duplicates.after").map(|sample| sample.value);
     let mut found: Found = again.map(|time| Some((time? as f64 / 1e8).round() / 10.0)).collect();
-    let all = outcome.counters.iter().find(|counter| counter.metric == "notifications");
+    let all = outcome.counters.iter().find(|counter| counter.metric.name == "notifications");
     found.resize(all.map_or(0, |all| all.count as usize), None);
     found
 }

@@ -42,7 +42,7 @@ impl Simulated {
             CellKind::Update => self.trials(&run.outcome, "dissemination", 3000.0),
             CellKind::Restart | CellKind::Loss | CellKind::Freeze => self.counts(&run),
             CellKind::Cut => {
-                let heal = run.outcome.samples.iter().find(|s| s.metric == "heal");
+                let heal = run.outcome.samples.iter().find(|s| s.metric.name == "heal");
                 let heal = heal.and_then(|s| s.value).map(|ns| ns as f64 / 1e9);
                 let split = ("split".to_owned(), f64::from(u8::from(heal.is_none())));
                 heal.map(|s| ("heal_s".to_owned(), s)).into_iter().chain([split]).collect()

@@ -17,9 +17,8 @@ use wavetank::{
     trace::{self, Filter, LineKind},
 };
 use wavetank_sim_core::{
-    consul,
-    metrics::{JoinCounts, METRICS},
-    outcome::Outcome,
+    metrics::{self, Component, METRICS, Metric},
+    outcome::{MetricKind, Outcome},
 };
 
 use super::{
@@ -27,23 +26,17 @@ use super::{
     random_scenarios::random_scenario, recount,
 };
 
-/// The only uncovered metric that occurs in random scenarios without servers.
-pub(super) const RING_QUORUM: &str = "ring.quorum_lost";
-
-/// Returns the metrics that the recount does not cover: those of servers, joins and real agents, the
-/// stages of `dns.stale_time`, and those that need routine DNS queries or ring heartbeats, which
-/// traces omit.
-pub fn uncovered() -> Vec<&'static str> {
-    let tables = [consul::METRICS, consul::AgentCounts::METRICS, JoinCounts::METRICS];
-    let real = METRICS.iter().filter(|metric| metric.name.starts_with("real."));
-    let names = tables.into_iter().flatten().chain(real).map(|metric| metric.name);
-    names.chain(consul::STAGES).chain(["dns.queries", "dns.query_time", RING_QUORUM]).collect()
-}
-
-/// Returns the metrics that the recount covers.
-pub fn metrics() -> impl Iterator<Item = &'static str> {
-    let uncovered = uncovered();
-    METRICS.iter().map(|metric| metric.name).filter(move |name| !uncovered.contains(name))
+/// Returns the metrics that the recount covers, given the counters that it has computed.
+///
+/// It covers all trends and gauges except those of servers and real agents, the stages of
+/// `dns.stale_time`, and `dns.query_time`, because traces omit routine DNS queries.
+pub fn covered(counters: &BTreeSet<&str>) -> Vec<&'static str> {
+    let is_covered = |metric: &&&Metric| match (metric.kind, metric.component) {
+        (MetricKind::Counter, _) => counters.contains(metric.name),
+        (_, Component::Servers | Component::RealAgents) => false,
+        _ => **metric != &metrics::DNS_QUERY_TIME && !metrics::DNS_STAGES.contains(metric),
+    };
+    METRICS.iter().filter(is_covered).map(|metric| metric.name).collect()
 }
 
 /// Maximum number of scenarios to list.
@@ -67,6 +60,8 @@ pub struct ScenarioResult {
     pub harmed: bool,
     /// Metrics above zero.
     pub above_zero: BTreeSet<&'static str>,
+    /// The counters that were recomputed.
+    pub counters: BTreeSet<&'static str>,
 }
 
 /// The result for all scenarios.
@@ -77,6 +72,8 @@ pub struct Verdict {
     unharmed: u64,
     /// Number of scenarios with faults in which each metric is nonzero.
     above_zero: BTreeMap<&'static str, u64>,
+    /// The counters that were recomputed in any scenario.
+    counters: BTreeSet<&'static str>,
     /// The mismatching scenarios and their first difference, keyed by metric and by the `recount`
     /// option that reproduces them.
     differs: BTreeMap<(&'static str, &'static str), (Vec<u64>, String)>,
@@ -172,6 +169,7 @@ pub fn compare(scenario: &Scenario) -> ScenarioResult {
         harmed: harms.iter().any(|harm| lines.contains(harm)),
         differs: differences(&recount, &outcome),
         above_zero: samples.chain(counters).chain(gauges).collect(),
+        counters: recount.counters.keys().copied().collect(),
     }
 }
 
@@ -193,6 +191,7 @@ impl Verdict {
     }
 
     fn add(&mut self, option: &'static str, number: u64, result: ScenarioResult) {
+        self.counters.extend(result.counters);
         if result.harmed {
             self.harmed += 1;
             for metric in result.above_zero {
@@ -214,7 +213,7 @@ impl Verdict {
     /// Returns the metrics that are nonzero in fewer than `least` scenarios.
     pub fn rarer_than(&self, least: u64) -> Vec<&'static str> {
         let many = |name| self.above_zero.get(name).copied().unwrap_or_default();
-        metrics().filter(|name| many(*name) < least).collect()
+        covered(&self.counters).into_iter().filter(|name| many(*name) < least).collect()
     }
 }
 
@@ -237,14 +236,18 @@ impl fmt::Display for ScenarioResult {
 
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { harmed, unharmed, above_zero, differs } = self;
+        let Self { harmed, unharmed, above_zero, counters, differs } = self;
         writeln!(f, "{harmed} scenarios with faults, {unharmed} without")?;
         writeln!(f, "scenarios with faults in which each metric is nonzero:")?;
         for (metric, many) in above_zero {
             writeln!(f, "{many:>6}  {metric}")?;
         }
         writeln!(f, "not covered by the recount:")?;
-        uncovered().iter().try_for_each(|metric| writeln!(f, "        {metric}"))?;
+        let covered = covered(counters);
+        let names = METRICS.iter().map(|metric| metric.name);
+        names
+            .filter(|name| !covered.contains(name))
+            .try_for_each(|metric| writeln!(f, "        {metric}"))?;
         for ((metric, option), (numbers, how)) in differs {
             let many = numbers.len();
             let first = &numbers[..many.min(LISTED)];

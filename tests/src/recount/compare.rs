@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 
 use wavetank_sim_core::{
     expectation::Tally,
-    metrics::metric,
+    metrics::{RING_QUORUM_LOST, metric},
     outcome::{self, Outcome},
 };
 
@@ -18,8 +18,8 @@ pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static st
     let mut all = BTreeMap::new();
     if recount.has_catalog {
         let mut outcome = outcome.clone();
-        outcome.samples.retain(|sample| consul::METRICS.contains(&sample.metric));
-        outcome.counters.retain(|counter| consul::METRICS.contains(&counter.metric));
+        outcome.samples.retain(|sample| consul::METRICS.contains(&sample.metric.name));
+        outcome.counters.retain(|counter| consul::METRICS.contains(&counter.metric.name));
         outcome.expectations.retain(|name, _| ["dns", "dns queries", "failovers"].contains(name));
         // The trace omits most of the queries that were answered.
         if let Some(queries) = outcome.expectations.get_mut("dns queries") {
@@ -31,13 +31,13 @@ pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static st
         return all;
     }
     let outcome = &mut outcome.clone();
-    outcome.counters.retain(|counter| counter.metric != super::campaign::RING_QUORUM);
-    outcome.troubles.retain(|incident| incident.metric != super::campaign::RING_QUORUM);
+
+    outcome.troubles.retain(|incident| incident.metric != RING_QUORUM_LOST.name);
     // These incidents must add up to their counters, which are recounted below.
     for metric in ["ring.unhealthy", "notifications.missed", "notifications.silenced"] {
         let listed = outcome.troubles.extract_if(.., |incident| incident.metric == metric);
         let listed: u64 = listed.map(|incident| incident.count).sum();
-        let counter = outcome.counters.iter().find(|counter| counter.metric == metric);
+        let counter = outcome.counters.iter().find(|counter| counter.metric.name == metric);
         let count = counter.map_or(0, |counter| counter.count);
         if listed != count && outcome.unlisted.troubles == 0 {
             all.insert(metric, format!("{listed} in the incidents, {count} in the counter"));
@@ -67,7 +67,7 @@ type Differences = BTreeMap<&'static str, String>;
 
 fn samples(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
     let sample = |s: &outcome::Sample| Sample {
-        metric: s.metric,
+        metric: s.metric.name,
         time: s.time,
         subject: s.subject.clone(),
         observer: s.observer.clone(),
@@ -101,10 +101,14 @@ fn samples(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
 fn counters(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
     let mut left = recount.counters.clone();
     for counter in &outcome.counters {
-        let mine = left.remove(counter.metric);
-        if mine != Some(counter.count) {
+        let mine = left.remove(counter.metric.name);
+        // A counter that the recount lacks is uncovered, unless its component is not in the run.
+        let is_related =
+            |name: &&str| metric(name).is_some_and(|m| m.component == counter.metric.component);
+        let is_uncovered = mine.is_none() && recount.counters.keys().any(is_related);
+        if mine != Some(counter.count) && !is_uncovered {
             let text = format!("{mine:?} in the trace, {} in the outcome", counter.count);
-            all.insert(counter.metric, text);
+            all.insert(counter.metric.name, text);
         }
     }
     for (metric, count) in left {
@@ -137,7 +141,7 @@ fn expectations(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
 fn gauges(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
     let mut left = recount.gauges.clone();
     for gauge in &outcome.gauges {
-        let levels = left.remove(gauge.metric).unwrap_or_default();
+        let levels = left.remove(gauge.metric.name).unwrap_or_default();
         let least = levels.iter().map(|level| level.0).fold(f64::INFINITY, f64::min);
         let most = levels.iter().map(|level| level.0).fold(f64::NEG_INFINITY, f64::max);
         let weights = levels.iter().map(|level| level.1).sum::<f64>();
@@ -157,7 +161,7 @@ fn gauges(recount: &Recount, outcome: &Outcome, all: &mut Differences) {
                 gauge.min,
                 gauge.max
             );
-            all.insert(gauge.metric, text);
+            all.insert(gauge.metric.name, text);
         }
     }
     for (metric, levels) in left.into_iter().filter(|(_, levels)| !levels.is_empty()) {

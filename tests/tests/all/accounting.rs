@@ -9,7 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use rayon::prelude::*;
 use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_sim_core::{
-    cluster::Simulation, consul::STAGES, expectation::Tally, metrics::FAMILIES, outcome::Outcome,
+    cluster::Simulation,
+    expectation::Tally,
+    metrics::{DNS_STAGES, FAMILIES},
+    outcome::Outcome,
 };
 use wavetank_tests::recount::campaign::Campaign;
 
@@ -87,7 +90,7 @@ fn difference(Pair { before, after, .. }: &Pair) -> Option<String> {
         let expectations = outcome.expectations.iter().map(|tally| format!("{tally:?}"));
         let counters = outcome.counters.iter().map(|counter| format!("{counter:?}"));
         let samples =
-            outcome.samples.iter().map(|s| format!("{:?}", (s.metric, &s.subject, s.value)));
+            outcome.samples.iter().map(|s| format!("{:?}", (s.metric.name, &s.subject, s.value)));
         let gauges = outcome.gauges.iter().map(|gauge| format!("{gauge:?}"));
         expectations.chain(counters).chain(samples).chain(gauges).chain(["end".into()]).collect()
     };
@@ -96,7 +99,7 @@ fn difference(Pair { before, after, .. }: &Pair) -> Option<String> {
 }
 
 fn count(outcome: &Outcome, metric: &str) -> u64 {
-    outcome.counters.iter().filter(|c| c.metric == metric).map(|c| c.count).sum()
+    outcome.counters.iter().filter(|c| c.metric.name == metric).map(|c| c.count).sum()
 }
 
 fn tally(outcome: &Outcome, family: &str) -> Tally {
@@ -104,7 +107,7 @@ fn tally(outcome: &Outcome, family: &str) -> Tally {
 }
 
 fn values(outcome: &Outcome, metric: &str) -> Vec<Option<u64>> {
-    outcome.samples.iter().filter(|s| s.metric == metric).map(|s| s.value).collect()
+    outcome.samples.iter().filter(|s| s.metric.name == metric).map(|s| s.value).collect()
 }
 
 #[test]
@@ -112,12 +115,12 @@ fn totals_add_up_and_agree_with_the_counters() {
     let pair = |text: String| Pair { before: Outcome::default(), after: run(&text), text };
     let violation = |Pair { after, .. }: &Pair| {
         let mut missed: BTreeMap<&str, u64> = BTreeMap::new();
-        for family in FAMILIES.iter() {
+        for family in FAMILIES {
             let tally = tally(after, family.name);
             if tally.decided() + tally.excused() + tally.pending != tally.expected {
                 return Some(format!("{}: {tally:?}", family.name));
             }
-            *missed.entry(family.missed).or_default() += tally.missed;
+            *missed.entry(family.missed.name).or_default() += tally.missed;
         }
         missed.into_iter().find_map(|(metric, missed)| {
             // A missed answer to a query is either missing or late.
@@ -197,7 +200,7 @@ fn recovering_or_stopping_never_erases_a_dns_or_lock_miss() {
 fn the_stages_add_up_to_the_stale_time() {
     let check = |text: String| {
         let outcome = run(&text);
-        let stages = STAGES.map(|stage| values(&outcome, stage));
+        let stages = DNS_STAGES.map(|stage| values(&outcome, stage.name));
         let total = values(&outcome, "dns.stale_time");
         assert!(stages.iter().all(|stage| stage.len() == total.len()), "{text}");
         let sum = |i: usize| stages.iter().map(|stage| stage[i]).sum::<Option<u64>>();
@@ -260,7 +263,7 @@ fn a_node_that_never_starts_changes_nothing() {
         let [mut before, mut after] = [run(&text), run(&with_spare)];
         // The WAN pool has its own settings, so it still compresses.
         for outcome in [&mut before, &mut after] {
-            outcome.gauges.retain(|gauge| gauge.metric != "wan.bandwidth");
+            outcome.gauges.retain(|gauge| gauge.metric.name != "wan.bandwidth");
         }
         Pair { before, after, text: with_spare }
     };
@@ -286,7 +289,7 @@ fn the_same_offset_on_all_wall_clocks_changes_nothing() {
         outcome
             .counters
             .iter_mut()
-            .filter(|c| c.metric == "ring.unhealthy")
+            .filter(|c| c.metric.name == "ring.unhealthy")
             .for_each(|c| c.count = 0);
     };
     let pairs = scenarios(4, 2).into_par_iter().enumerate().map(pair).collect();

@@ -250,7 +250,7 @@ fn pools_and_lower_layers_do_not_depend_on_consul_or_the_timeline() {
     let sources = sources();
     let is_low = |module| matches!(module, "pool" | "net" | "views" | "queue" | "arena" | "host");
     let imports = imports(&sources, "sim-core/src/");
-    let is_high = |module| matches!(module, "cluster" | "consul" | "runtime" | "metrics");
+    let is_high = |module| matches!(module, "cluster" | "consul" | "runtime");
     let upward = imports.iter().filter(|&&(_, from, to)| is_low(from) && is_high(to));
     assert_eq!(upward.collect::<Vec<_>>(), Vec::<&Import<'_>>::new());
     for (path, source) in &sources {

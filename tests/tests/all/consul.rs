@@ -33,12 +33,12 @@ fn three(product: &str, keys: &str, duration: &str, timeline: &[&str]) -> Runs {
 
 /// Returns a metric's samples in seconds. A missing sample is infinite.
 pub fn seconds(run: &Outcome, metric: &str) -> Vec<f64> {
-    let samples = run.samples.iter().filter(|sample| sample.metric == metric);
+    let samples = run.samples.iter().filter(|sample| sample.metric.name == metric);
     samples.map(|sample| sample.value.map_or(f64::INFINITY, |ns| ns as f64 / 1e9)).collect()
 }
 
 pub fn count(run: &Outcome, metric: &str) -> u64 {
-    run.counters.iter().find(|counter| counter.metric == metric).expect("a counter").count
+    run.counters.iter().find(|counter| counter.metric.name == metric).expect("a counter").count
 }
 
 fn has_leader(run: &Outcome) -> bool {

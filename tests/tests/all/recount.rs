@@ -10,7 +10,7 @@ use wavetank::{
 };
 use wavetank_sim_core::outcome::Outcome;
 use wavetank_tests::recount::{
-    campaign::{Campaign, count_twice},
+    campaign::{Campaign, count_twice, covered},
     differences,
 };
 
@@ -23,6 +23,9 @@ const APPLICATIONS: u64 = 8;
 
 /// Number of random scenarios with services and locks.
 const CONSULS: u64 = 10;
+
+/// The minimum number of counters that the recount covers.
+const COUNTERS: usize = 92;
 
 /// Metrics that have incidents. `event.missed` is omitted because it is rare and is computed like
 /// `query.missed`.
@@ -66,11 +69,11 @@ fn all_metrics_match_the_trace() {
 
 /// Changes a metric's last value by the smallest amount. Returns false if it has no value.
 fn falsify(outcome: &mut Outcome, metric: &str) -> bool {
-    if let Some(sample) = outcome.samples.iter_mut().rfind(|s| s.metric == metric) {
+    if let Some(sample) = outcome.samples.iter_mut().rfind(|s| s.metric.name == metric) {
         sample.value = sample.value.map_or(Some(0), |value| Some(value + 1));
-    } else if let Some(counter) = outcome.counters.iter_mut().find(|c| c.metric == metric) {
+    } else if let Some(counter) = outcome.counters.iter_mut().find(|c| c.metric.name == metric) {
         counter.count += 1;
-    } else if let Some(gauge) = outcome.gauges.iter_mut().find(|g| g.metric == metric) {
+    } else if let Some(gauge) = outcome.gauges.iter_mut().find(|g| g.metric.name == metric) {
         gauge.sum += gauge.sum.max(1.0) * 1e-6;
     } else {
         return false;
@@ -105,17 +108,20 @@ fn falsify_expectations(outcome: &mut Outcome, _: &str) -> bool {
 #[test]
 fn a_wrong_value_in_any_metric_incident_or_curve_is_caught() {
     type Falsify = fn(&mut Outcome, &str) -> bool;
-    let metrics =
-        wavetank_tests::recount::campaign::metrics().map(|metric| (metric, falsify as Falsify));
+    let campaign = Campaign { scenarios: SCENARIOS, seed: 1 };
+    let applications = (0..APPLICATIONS).map(|number| campaign.application(number));
+    let applications = applications.chain((0..CONSULS).map(|number| campaign.consul(number)));
+    let scenarios = applications.chain((0..SCENARIOS).map(|number| campaign.scenario(number)));
+    let metrics = covered(&BTreeSet::new()).into_iter().map(|metric| (metric, falsify as Falsify));
     let incidents = INCIDENTS.map(|metric| (metric, falsify_incident as Falsify));
     let curves = CURVES.map(|curve| (curve, falsify_curve as Falsify));
     let mut left: Vec<(&str, Falsify)> = metrics.chain(incidents).chain(curves).collect();
     left.push(("expectations", falsify_expectations));
-    let campaign = Campaign { scenarios: SCENARIOS, seed: 1 };
-    let applications = (0..APPLICATIONS).map(|number| campaign.application(number));
-    let applications = applications.chain((0..CONSULS).map(|number| campaign.consul(number)));
-    for scenario in applications.chain((0..SCENARIOS).map(|number| campaign.scenario(number))) {
+    let mut counters = BTreeSet::new();
+    for scenario in scenarios {
         let (found, outcome, _) = count_twice(&scenario);
+        let new = found.counters.keys().filter(|name| counters.insert(**name));
+        left.extend(new.map(|&name| (name, falsify as Falsify)));
         left.retain(|(name, falsify)| {
             let mut wrong = outcome.clone();
             let is_of_catalog = ["dns.", "catalog.", "locks."].iter().any(|p| name.starts_with(p));
@@ -126,11 +132,12 @@ fn a_wrong_value_in_any_metric_incident_or_curve_is_caught() {
             assert!(caught.keys().eq([name]), "{name}: {caught:?}");
             false
         });
-        if left.is_empty() {
+        if left.is_empty() && counters.len() >= COUNTERS {
             return;
         }
     }
-    panic!("never occurred: {:?}", left.iter().map(|(name, _)| name).collect::<Vec<_>>());
+    let names = left.iter().map(|(name, _)| name).collect::<Vec<_>>();
+    panic!("never occurred: {names:?}, or only {} counters were recomputed", counters.len());
 }
 
 /// The first cluster enables encryption one node at a time, and no node accepts both encrypted and
@@ -147,7 +154,7 @@ fn incompatible_settings_count_as_a_partition() {
         let text = format!("version: 1\nname: cut\nduration: 90s\ncluster: {cluster}");
         let (found, outcome, _) = count_twice(&Scenario::parse(&text).expect("a scenario"));
         assert_eq!(differences(&found, &outcome), BTreeMap::default());
-        let samples = outcome.samples.iter().filter(|sample| sample.metric == metric);
+        let samples = outcome.samples.iter().filter(|sample| sample.metric.name == metric);
         samples.map(|sample| sample.value.is_some()).collect::<Vec<_>>()
     };
     assert_eq!(counted(&rollout, "heal"), [true; 3]);

@@ -183,7 +183,7 @@ fn run_checked(plan: &Plan, seed: u64) -> Result<BTreeSet<String>, String> {
         return Err(first.clone());
     }
     check_counters(&outcome, &checker.counts)?;
-    let counter = |name| outcome.counters.iter().find(|c| c.metric == name).unwrap().count;
+    let counter = |name| outcome.counters.iter().find(|c| c.metric.name == name).unwrap().count;
     let accounted_for = checker.counts.delivered
         + counter("packets.lost")
         + counter("packets.cut")

@@ -111,7 +111,7 @@ fn s10_2_a_node_that_leaves_stays_left() {
             }
         }
         let outcome = sim.finish();
-        let sample = outcome.samples.iter().find(|s| s.metric == "leave.time").unwrap();
+        let sample = outcome.samples.iter().find(|s| s.metric.name == "leave.time").unwrap();
         took.push(sample.value.unwrap());
     }
     let mean = took.iter().sum::<u64>() / took.len() as u64;
@@ -126,7 +126,7 @@ fn a_ring_member_uses_the_leave_timeout_of_the_event() {
         let leave = format!("at: 5s, leave: {{nodes: node-1{timeout}}}");
         let plan = plan_of("preset: dskit, nodes: 6", "latency: 1ms", "30s", &[&leave]);
         let outcome = Simulation::run(&plan, 1);
-        outcome.samples.iter().find(|s| s.metric == "leave.time").unwrap().value.unwrap()
+        outcome.samples.iter().find(|s| s.metric.name == "leave.time").unwrap().value.unwrap()
     };
     assert_eq!(took(", timeout: 1ms") % (250 * MILLISECOND), MILLISECOND);
     assert!(took("") > took(", timeout: 1ms") + 9 * MILLISECOND);
@@ -171,7 +171,7 @@ fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
         assert_eq!(held(&sim, slot), Some((Status::Alive, address)), "slot {slot}");
     }
     let outcome = sim.finish();
-    let conflicts = outcome.counters.iter().find(|c| c.metric == "name_conflicts").unwrap();
+    let conflicts = outcome.counters.iter().find(|c| c.metric.name == "name_conflicts").unwrap();
     assert!(conflicts.count > 0);
 }
 
@@ -296,7 +296,7 @@ fn a_slow_process_frees_socket_buffer_space_by_reading() {
     for (service, loses) in [("100ms", false), ("1s", true)] {
         let slow = format!("at: 1s, slow: {{nodes: node-1, service: {service}}}");
         let outcome = Simulation::run(&lan(2, "11s", &[&slow, send]), 1);
-        let lost = outcome.counters.iter().find(|c| c.metric == "packets.lost").unwrap();
+        let lost = outcome.counters.iter().find(|c| c.metric.name == "packets.lost").unwrap();
         assert_eq!(lost.count > 0, loses, "{service}");
     }
 }
@@ -414,7 +414,7 @@ fn a_random_node_does_not_send_to_itself() {
     let pick = "{pick: 1, repick: true}";
     let send = format!("at: 1s, every: 1s, times: 9, send: {{nodes: {pick}, to: {pick}}}");
     let outcome = Simulation::run(&lan(2, "20s", &[&send]), 1);
-    assert_eq!(outcome.samples.iter().filter(|s| s.metric == "direct.t100").count(), 9);
+    assert_eq!(outcome.samples.iter().filter(|s| s.metric.name == "direct.t100").count(), 9);
 }
 
 #[test]
@@ -441,7 +441,7 @@ fn a_duplicated_packet_counts_as_lost_only_once() {
     let crash = "at: 0s, crash: node-1";
     let plan = plan_of(cluster, "latency: 1ms, duplicate: 100%", "9s", &[crash]);
     let outcome = Simulation::run(&plan, 1);
-    let count = |metric| outcome.counters.iter().find(|c| c.metric == metric).unwrap().count;
+    let count = |metric| outcome.counters.iter().find(|c| c.metric.name == metric).unwrap().count;
     assert!((1..=count("packets.sent")).contains(&count("packets.unheard")));
 }
 
@@ -478,7 +478,8 @@ fn killing_a_paused_process_resets_its_connections() {
         let join = "at: 1s, join: {nodes: node-0, via: node-1}";
         let plan = plan_of(cluster, "latency: 1ms", "3s", &["at: 1s, pause: node-1", join, &crash]);
         let outcome = Simulation::run(&plan, 1);
-        let count = outcome.counters.iter().find(|c| c.metric == "streams.failed").unwrap().count;
+        let count =
+            outcome.counters.iter().find(|c| c.metric.name == "streams.failed").unwrap().count;
         assert_eq!(count, failed, "{kind}");
     }
 }
@@ -683,7 +684,7 @@ fn a_join_without_via_uses_members_with_the_same_label() {
 fn memberlist_counters_count_only_state_changes() {
     let plan = lan(16, "60s", &["at: 5s, crash: node-03"]);
     let outcome = Simulation::run(&plan, 1);
-    let count = |name| outcome.counters.iter().find(|c| c.metric == name).unwrap().count;
+    let count = |name| outcome.counters.iter().find(|c| c.metric.name == name).unwrap().count;
     assert_eq!(count("memberlist.msg.dead"), 15);
     assert!((1..=15).contains(&count("memberlist.msg.suspect")));
     assert_eq!(count("memberlist.msg.alive"), 0);
@@ -706,7 +707,7 @@ fn a_connection_without_a_handshake_is_not_counted_as_accepted() {
     let cluster = "preset: memberlist-lan, nodes: 2, config: {push_pull_interval: 0s}";
     let plan = plan_of(cluster, "latency: 1ms", "9s", &[loss, join]);
     let outcome = Simulation::run(&plan, 1);
-    let count = outcome.counters.iter().find(|c| c.metric == "memberlist.tcp.accept").unwrap();
+    let count = outcome.counters.iter().find(|c| c.metric.name == "memberlist.tcp.accept").unwrap();
     assert_eq!(count.count, 0);
 }
 
@@ -717,7 +718,7 @@ fn an_abandoned_dial_is_not_counted_as_accepted() {
     let cluster = "preset: memberlist-lan, nodes: 2, config: {push_pull_interval: 0s}";
     let plan = plan_of(cluster, "latency: 300ms", "20s", &[]);
     let outcome = Simulation::run(&plan, 1);
-    let count = |name| outcome.counters.iter().find(|c| c.metric == name).unwrap().count;
+    let count = |name| outcome.counters.iter().find(|c| c.metric.name == name).unwrap().count;
     assert!(count("probes.direct_timeouts") > 0);
     assert_eq!(count("memberlist.tcp.accept"), 0);
 }
@@ -731,7 +732,7 @@ fn cross_zone_bandwidth_depends_on_labels_not_links() {
         let cluster = format!("preset: memberlist-lan, groups: [{}]", groups.join(", "));
         let plan = plan_of(&cluster, &format!("latency: 1ms{links}"), "60s", &[]);
         let outcome = Simulation::run(&plan, 1);
-        let gauge = outcome.gauges.iter().find(|g| g.metric == "bandwidth.zone");
+        let gauge = outcome.gauges.iter().find(|g| g.metric.name == "bandwidth.zone");
         gauge.map(|g| g.sum)
     };
     let three = [zone("a", "x"), zone("b", "x"), zone("c", "y")];

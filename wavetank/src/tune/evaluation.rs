@@ -137,7 +137,7 @@ fn judge_threshold(
     threshold: &Threshold,
     max_event_rate: f64,
 ) -> ThresholdResult {
-    let no_data = report.metric(threshold.metric.name).why_no_data();
+    let no_data = report.view(threshold.metric).why_no_data();
     if forbids_events(threshold) && no_data.is_none() {
         return judge_zero_events(report, threshold, max_event_rate);
     }
@@ -157,7 +157,7 @@ fn judge_threshold(
         }
         // Grows with the fraction of samples that never completed.
         _ => {
-            let view = report.metric(threshold.metric.name);
+            let view = report.view(threshold.metric);
             let missing = view.missing() as f64 / view.count().max(1) as f64;
             NEVER_SHORTFALL * (1.0 + missing)
         }
@@ -179,7 +179,7 @@ fn judge_zero_events(
     threshold: &Threshold,
     max_event_rate: f64,
 ) -> ThresholdResult {
-    let view = report.metric(threshold.metric.name);
+    let view = report.view(threshold.metric);
     let (count, exposure) = (view.count(), view.exposure_node_hours());
     // The events of one run count as one burst, because only runs are independent.
     let bursts = view.runs_with_events();

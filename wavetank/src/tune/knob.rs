@@ -6,6 +6,7 @@ use wavetank_scenarios::{
     CheckedScenario, full_path, nearest, parse_duration, server_setting, server_setting_maximum,
     write_duration,
 };
+use wavetank_sim_core::metrics::{Component, Metric};
 
 use crate::study::Knob;
 
@@ -247,9 +248,9 @@ pub fn knobs_of(product: Product, scenario: &CheckedScenario) -> Result<Vec<Knob
 
 /// Returns the settings of Consul's checks, DNS cache and locks that affect any of these metrics and
 /// are enabled in the scenario, with their default ranges.
-pub fn application_knobs(metrics: &[&str], scenario: &CheckedScenario) -> Vec<Knob> {
-    let has = |prefix| metrics.iter().any(|metric| metric.starts_with(prefix));
-    let (has_dns, has_locks) = (has("dns.") || has("catalog."), has("locks."));
+pub fn application_knobs(metrics: &[&Metric], scenario: &CheckedScenario) -> Vec<Knob> {
+    let has = |component| metrics.iter().any(|metric| metric.component == component);
+    let (has_dns, has_locks) = (has(Component::Dns), has(Component::Locks));
     let (settings, mut knobs) = (scenario.settings(), Vec::new());
     let dns_ttl = current_value(&settings, "dns.ttl");
     for (path, value) in settings {
@@ -295,6 +296,8 @@ pub(super) fn current_value(settings: &[(String, String)], path: &str) -> Option
 
 #[cfg(test)]
 mod tests {
+    use wavetank_sim_core::metrics;
+
     use super::*;
 
     #[test]
@@ -305,9 +308,12 @@ mod tests {
         let checked = crate::Scenario::parse(text).expect("valid").check().expect("valid");
         let has =
             |metric, path| application_knobs(&[metric], &checked).iter().any(|k| k.path == path);
-        assert!(has("dns.stale_time", "dns.ttl") && !has("dns.stale_time", "locks.job.ttl"));
-        assert!(has("locks.failover_time", "locks.job.lock_delay"));
-        assert!(application_knobs(&["detection.all"], &checked).is_empty());
+        assert!(
+            has(&metrics::DNS_STALE_TIME, "dns.ttl")
+                && !has(&metrics::DNS_STALE_TIME, "locks.job.ttl")
+        );
+        assert!(has(&metrics::LOCKS_FAILOVER_TIME, "locks.job.lock_delay"));
+        assert!(application_knobs(&[&metrics::DETECTION_ALL], &checked).is_empty());
     }
 
     #[test]

@@ -19,6 +19,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use wavetank_reports::{Figure, Report, scorecard::Change};
 use wavetank_scenarios::CheckedScenario;
+use wavetank_sim_core::metrics::{self, Metric};
 
 pub use evaluation::{Evaluation, EventRate, ThresholdResult};
 pub use knob::{application_knobs, knobs_of};
@@ -48,14 +49,20 @@ pub const MIN_GAIN: f64 = 0.05;
 
 /// The options that a search without goals looks for. Each uses the first of its metrics that is
 /// above zero with the current settings.
-const STANDARD_GOALS: [(&str, &str); MAX_GOALS] = [
+const STANDARD_GOALS: [(&str, &[&Metric]); MAX_GOALS] = [
     (
         "faster",
-        "silences.t100:med ring.t100:med broadcast.t100:med dissemination.t100:med \
-         event.t100:med detection.all:med",
+        &[
+            &metrics::SILENCES_T100,
+            &metrics::RING_T100,
+            &metrics::BROADCAST_T100,
+            &metrics::DISSEMINATION_T100,
+            &metrics::EVENT_T100,
+            &metrics::DETECTION_ALL,
+        ],
     ),
-    ("cheaper", "bandwidth.node:avg"),
-    ("tolerant", "false_positives.episodes:rate"),
+    ("cheaper", &[&metrics::BANDWIDTH_NODE]),
+    ("tolerant", &[&metrics::FALSE_POSITIVES]),
 ];
 
 /// The layout of a tuning directory.
@@ -345,8 +352,8 @@ fn goals(request: &TuneRequest, current: &Report) -> Result<Vec<(String, Figure)
     }
     Ok(match request.goals[..] {
         [] => {
-            let standard = STANDARD_GOALS.iter().filter_map(|(name, figures)| {
-                let mut figures = figures.split(' ').filter_map(|text| Figure::parse(text).ok());
+            let standard = STANDARD_GOALS.iter().filter_map(|(name, metrics)| {
+                let mut figures = metrics.iter().copied().map(Figure::default_for);
                 let figure = figures.find(|figure| figure.value(current) > Some(0.0))?;
                 Some(((*name).to_owned(), figure))
             });

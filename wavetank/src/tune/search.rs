@@ -11,7 +11,10 @@ use wavetank_reports::{
     report::ThresholdVerdict,
     scorecard::{self, Change},
 };
-use wavetank_sim_core::threshold::{Aggregate, Op, Percent};
+use wavetank_sim_core::{
+    metrics,
+    threshold::{Aggregate, Op, Percent},
+};
 
 use super::{
     Candidate, Choice, EndReason, MIN_GAIN, Rejected, Status, TuneProgress,
@@ -89,7 +92,7 @@ impl<'a> Search<'a> {
             ended: EndReason::Exhausted,
             rejected: Vec::new(),
             statuses: BTreeMap::new(),
-            goal: Figure::parse("bandwidth.node:avg").expect("a metric"),
+            goal: Figure::default_for(&metrics::BANDWIDTH_NODE),
             margins: BTreeMap::new(),
             too_low: Vec::new(),
             percentiles: BTreeMap::new(),

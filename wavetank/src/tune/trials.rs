@@ -10,7 +10,7 @@ use wavetank_reports::{
     scorecard,
 };
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::{metrics::parts_of_whole, observe::Counts, outcome::Metric};
+use wavetank_sim_core::metrics::{Counts, Metric};
 
 use super::{
     Evaluation, Knob, TuneRequest, confirm, environment::EnvironmentChange, knob::current_value,
@@ -111,7 +111,7 @@ impl<'a> Trials<'a> {
         let figures = scorecard::all().chain(request.goals.iter().copied()).map(|f| f.metric);
         let needed = figures.chain(checked.thresholds.iter().map(|threshold| threshold.metric));
         let with_parts = |metric: &'static Metric| {
-            parts_of_whole(metric).into_iter().flatten().copied().chain([metric.name])
+            metric.whole().into_iter().flatten().map(|part| part.name).chain([metric.name])
         };
         Self {
             request,

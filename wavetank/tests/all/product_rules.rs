@@ -27,7 +27,7 @@ pub fn run(cluster: &str, duration: &str, timeline: &[&str]) -> Outcome {
 }
 
 pub fn count(outcome: &Outcome, metric: &str) -> u64 {
-    outcome.counters.iter().find(|counter| counter.metric == metric).expect("a counter").count
+    outcome.counters.iter().find(|counter| counter.metric.name == metric).expect("a counter").count
 }
 
 #[test]

@@ -28,6 +28,7 @@ use wavetank_reports::{
 use wavetank_scenarios::{CheckedScenario, Overrides, edit, full_path};
 use wavetank_sim_core::{
     cluster::Simulation,
+    metrics,
     outcome::{Outcome, Unit},
     plan::Plan,
 };
@@ -112,8 +113,9 @@ fn reply(question: Question, runs: &str) -> Result<String, String> {
         Question::Run { scenario, seed } => run(&scenario, seed)?,
         Question::Report { scenario, metric: Some(metric), subject, .. } => {
             let (report, _) = pooled(&scenario, runs)?;
-            let report = answers::only_about(&report, &subject, &metric);
-            json!({ "figure": MetricByRun::of(&report, &metric) }).to_string()
+            let by_run =
+                |metric| MetricByRun::of(&answers::only_about(&report, &subject, metric), metric);
+            json!({ "figure": metrics::metric(&metric).map(by_run) }).to_string()
         }
         Question::Report { scenario, name, before, .. } => {
             report(&scenario, runs, &name, before.as_ref())?.to_string()
@@ -233,7 +235,7 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
         let sentences = answer.sentences.iter().map(|s| answers::sentence(s));
         json!({
             "subject": answer.subject,
-            "metric": answer.metric,
+            "metric": answer.metric.map_or("", |metric| metric.name),
             "tone": answer.tone,
             "sentences": sentences.collect::<Vec<_>>(),
         })

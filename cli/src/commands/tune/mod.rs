@@ -15,6 +15,7 @@ use wavetank::{
     },
     reports::Figure,
     scenarios::{CheckedScenario, server_setting},
+    sim_core::metrics::{self, Topic},
     sim_core::plan::Plan,
     tune::{
         EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, application_knobs,
@@ -35,7 +36,7 @@ use crate::{
 use answer::{Answer, short_key};
 
 /// The goal of a search that has `--require` but no `--goal`.
-const DEFAULT_GOAL: &str = "bandwidth.node:avg";
+const DEFAULT_GOAL: Figure = Figure::default_for(&metrics::BANDWIDTH_NODE);
 /// The minimum number of seeds if `--seeds` is not given.
 const DEFAULT_SEEDS: usize = 8;
 /// From this size, the minimum is [`MIN_SEEDS`], because runs take longer and vary less.
@@ -256,8 +257,7 @@ fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Fa
             }
             Scenario::raw("tuning", &workload.tuning_text(long_stalls))
         })?;
-    if args.scenario.is_none() && args.goal.iter().any(|g| g.metric.name.starts_with("coordinate"))
-    {
+    if args.scenario.is_none() && args.goal.iter().any(|g| g.metric.topic == Topic::Coordinates) {
         scenario = scenario.set("cluster.coordinates", "true");
     }
     Ok((scenario, imported))
@@ -331,7 +331,7 @@ fn knobs(
     let ranged = |knob: &Knob| knob.clone().with_default_range(checked).map_err(Failure::Usage);
     let mut knobs = args.vary.iter().map(ranged).collect::<Result<Vec<Knob>, Failure>>()?;
     if knobs.is_empty() {
-        let goals: Vec<&str> = args.goal.iter().map(|goal| goal.metric.name).collect();
+        let goals: Vec<_> = args.goal.iter().map(|goal| goal.metric).collect();
         knobs = application_knobs(&goals, checked);
         if knobs.is_empty() {
             knobs = knobs_of(target.product, checked).map_err(|why| {
@@ -342,8 +342,14 @@ fn knobs(
         }
         // The wait between peers is not a gossip setting, so it is searched only if it matters.
         let mut metrics =
-            goals.into_iter().chain(checked.thresholds.iter().map(|limit| limit.metric.name));
-        if !metrics.any(|metric| metric.starts_with("notifications.")) {
+            goals.into_iter().chain(checked.thresholds.iter().map(|limit| limit.metric));
+        let topics = [
+            Topic::NotificationTime,
+            Topic::Duplicates,
+            Topic::MissedNotifications,
+            Topic::IgnoredSilences,
+        ];
+        if !metrics.any(|metric| topics.contains(&metric.topic)) {
             knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
         }
         let names: Vec<&str> = knobs.iter().map(|knob| short_key(&knob.path)).collect();
@@ -392,7 +398,7 @@ fn goals(args: &Args, screen: &Screen) -> Vec<Figure> {
     }
     screen
         .note(&format!("no goal given; minimizing {DEFAULT_GOAL} (change with --goal METRIC:AGG)"));
-    Figure::parse(DEFAULT_GOAL).into_iter().collect()
+    vec![DEFAULT_GOAL]
 }
 
 /// The recommended settings in the product's syntax.
@@ -427,7 +433,7 @@ fn configuration(
 
 /// Parses a goal. A metric without an aggregation gets its usual one.
 fn goal(text: &str) -> Result<Figure, String> {
-    let bare = wavetank::sim_core::metrics::metric(text.trim());
+    let bare = metrics::metric(text.trim());
     bare.map_or_else(|| Figure::parse(text), |metric| Ok(Figure::default_for(metric)))
 }
 

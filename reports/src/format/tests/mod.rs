@@ -5,6 +5,7 @@
 
 use expect_test::expect;
 use wavetank_sim_core::{
+    metrics,
     outcome::{self, BeliefTimeline, BelievedStatus, Counter, Curve, Gauge, Outcome, Sample},
     threshold::Threshold,
 };
@@ -20,7 +21,7 @@ mod screen;
 
 const HOUR: u128 = 3_600_000_000_000;
 
-fn sample(metric: &'static str, subject: &str, value: Option<u64>) -> Sample {
+fn sample(metric: &'static metrics::Metric, subject: &str, value: Option<u64>) -> Sample {
     Sample {
         metric,
         occurrence: "crash-1".into(),
@@ -46,17 +47,17 @@ fn outcome(seed: u64, detected: Option<u64>, false_positives: u64) -> Outcome {
             count: 1,
         }],
         samples: vec![
-            sample("detection.first", "a-0", Some(6_000_000_000 + seed * 250_000_000)),
-            sample("detection.all", "a, \"b\"", detected),
+            sample(&metrics::DETECTION_FIRST, "a-0", Some(6_000_000_000 + seed * 250_000_000)),
+            sample(&metrics::DETECTION_ALL, "a, \"b\"", detected),
         ],
         counters: vec![
-            Counter { metric: "false_positives.episodes", count: false_positives },
-            Counter { metric: "suspicions", count: 3 * seed },
-            Counter { metric: "resurrections", count: 0 },
-            Counter { metric: "bytes.sent", count: 1_000_000 + seed },
+            Counter { metric: &metrics::FALSE_POSITIVES, count: false_positives },
+            Counter { metric: &metrics::SUSPICIONS, count: 3 * seed },
+            Counter { metric: &metrics::RESURRECTIONS, count: 0 },
+            Counter { metric: &metrics::BYTES_SENT, count: 1_000_000 + seed },
         ],
         gauges: vec![Gauge {
-            metric: "bandwidth.node",
+            metric: &metrics::BANDWIDTH_NODE,
             count: 4,
             sum: 4000.0 + seed as f64,
             min: 900.5,
@@ -223,11 +224,11 @@ fn missing_query_replies_are_described_as_late_or_missing() {
             .expect("a note mentions infinite samples")
     };
     for (metric, why) in [
-        ("query.ack.time", "late or missing"),
-        ("query.response.time", "late or missing"),
-        ("query.t100", "never completed"),
+        (&metrics::QUERY_ACK_TIME, "late or missing"),
+        (&metrics::QUERY_RESPONSE_TIME, "late or missing"),
+        (&metrics::QUERY_T100, "never completed"),
     ] {
-        assert_eq!(never(metric), format!("{metric}: 1 of 2 {why} (counted as infinite)"));
+        assert_eq!(never(metric), format!("{}: 1 of 2 {why} (counted as infinite)", metric.name));
     }
 }
 
@@ -273,12 +274,17 @@ fn each_curve_is_a_separate_openmetrics_series() {
 #[test]
 fn bucketed_samples_are_reported_like_individual_samples() {
     let few = outcome(1, Some(9_000_000_000), 0);
-    let samples = few.samples.iter().filter(|s| s.metric != "detection.all").cloned().collect();
+    let samples =
+        few.samples.iter().filter(|s| s.metric != &metrics::DETECTION_ALL).cloned().collect();
     let values = vec![(8_000_000_000, 1), (9_000_000_000, 9_000), (12_000_000_000, 1)];
     let many = Outcome {
         seed: 2,
         samples,
-        histograms: vec![outcome::Histogram { metric: "detection.all", missing: 2, values }],
+        histograms: vec![outcome::Histogram {
+            metric: &metrics::DETECTION_ALL,
+            missing: 2,
+            values,
+        }],
         unlisted: outcome::Unlisted {
             happened: 8_999,
             troubles: 1,

@@ -4,7 +4,7 @@ use expect_test::{Expect, expect};
 use unicode_width::UnicodeWidthStr;
 use wavetank_sim_core::{
     expectation::Tally,
-    metrics::METRICS,
+    metrics::{self, METRICS, Metric},
     outcome::{Counter, Gauge, Incident, MetricKind, Outcome, PerformedEntry, Sample},
     threshold::Threshold,
 };
@@ -37,10 +37,7 @@ fn held(subject: &str, count: u64, from: u64, until: Option<u64>, each: u64) -> 
 
 fn troubled() -> Report {
     let run = |seed, troubles: Vec<Incident>| Outcome {
-        counters: vec![Counter {
-            metric: "false_positives.episodes",
-            count: troubles.len() as u64,
-        }],
+        counters: vec![Counter { metric: &metrics::FALSE_POSITIVES, count: troubles.len() as u64 }],
         troubles,
         ..outcome(seed, Some(9 * SECOND), 0)
     };
@@ -103,8 +100,11 @@ fn the_verdict_warns_about_problems_that_no_threshold_catches() {
     ] {
         let never = |seed| {
             let mut outcome = outcome(seed, Some(9 * SECOND), 0);
-            let cut =
-                Sample { metric: "heal", occurrence: "cut".into(), ..outcome.samples[0].clone() };
+            let cut = Sample {
+                metric: &metrics::HEAL,
+                occurrence: "cut".into(),
+                ..outcome.samples[0].clone()
+            };
             outcome.samples.push(Sample { value: None, ..cut });
             outcome
         };
@@ -115,7 +115,11 @@ fn the_verdict_warns_about_problems_that_no_threshold_catches() {
 }
 
 /// Builds a run with these counters and a single sample of `metric`.
-fn run_with(counters: &[(&'static str, u64)], metric: &'static str, value: Option<u64>) -> Outcome {
+fn run_with(
+    counters: &[(&'static Metric, u64)],
+    metric: &'static Metric,
+    value: Option<u64>,
+) -> Outcome {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     run.counters.extend(counters.iter().map(|&(metric, count)| Counter { metric, count }));
     run.samples = vec![Sample { metric, value, ..run.samples[0].clone() }];
@@ -124,8 +128,8 @@ fn run_with(counters: &[(&'static str, u64)], metric: &'static str, value: Optio
 
 #[test]
 fn lost_alerts_are_reported_as_a_problem() {
-    let counts = [("notifications", 10), ("notifications.missed", 40)];
-    let run = run_with(&counts, "notifications.time", Some(SECOND));
+    let counts = [(&metrics::NOTIFICATIONS, 10), (&metrics::NOTIFICATIONS_MISSED, 40)];
+    let run = run_with(&counts, &metrics::NOTIFICATIONS_TIME, Some(SECOND));
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
     assert!(
@@ -137,7 +141,7 @@ fn lost_alerts_are_reported_as_a_problem() {
 
 #[test]
 fn lost_direct_messages_are_reported_as_a_problem() {
-    let run = run_with(&[("direct.missed", 1)], "direct.t100", None);
+    let run = run_with(&[(&metrics::DIRECT_MISSED, 1)], &metrics::DIRECT_T100, None);
     let text = render(
         &Report::new(scenario_info(), vec![run], &[]),
         Format::Text,
@@ -152,7 +156,7 @@ fn lost_direct_messages_are_reported_as_a_problem() {
 
 #[test]
 fn an_incomplete_broadcast_is_described_as_not_reaching_all_nodes() {
-    let run = run_with(&[], "broadcast.t100", None);
+    let run = run_with(&[], &metrics::BROADCAST_T100, None);
     let text = render(
         &Report::new(scenario_info(), vec![run], &[]),
         Format::Text,
@@ -163,8 +167,8 @@ fn an_incomplete_broadcast_is_described_as_not_reaching_all_nodes() {
 
 #[test]
 fn a_fraction_threshold_shows_its_value_as_a_percentage() {
-    let counts = [("notifications", 400), ("notifications.duplicates", 10)];
-    let run = run_with(&counts, "notifications.time", Some(SECOND));
+    let counts = [(&metrics::NOTIFICATIONS, 400), (&metrics::NOTIFICATIONS_DUPLICATES, 10)];
+    let run = run_with(&counts, &metrics::NOTIFICATIONS_TIME, Some(SECOND));
     let wanted = thresholds(&[("notifications.duplicates", "share < 1%")]);
     let report = Report::new(scenario_info(), vec![run], &wanted);
     assert_eq!(report.thresholds[0].found(), "2.50%");
@@ -172,8 +176,11 @@ fn a_fraction_threshold_shows_its_value_as_a_percentage() {
 
 #[test]
 fn partition_deaths_are_shown_next_to_false_positives() {
-    let report =
-        Report::new(scenario_info(), vec![run_with(&[("partition_deaths", 3)], "heal", None)], &[]);
+    let report = Report::new(
+        scenario_info(),
+        vec![run_with(&[(&metrics::PARTITION_DEATHS, 3)], &metrics::HEAL, None)],
+        &[],
+    );
     let text = render(&report, Format::Text, &RenderOptions::default());
     assert!(text.contains("  0 in 2 node-hours (excludes partitioned nodes)\n"), "{text}");
     assert!(text.contains("  Partition deaths     3 ("), "{text}");
@@ -183,7 +190,7 @@ fn partition_deaths_are_shown_next_to_false_positives() {
 
 #[test]
 fn a_partition_caused_by_a_config_change_is_reported_as_a_problem() {
-    let mut run = run_with(&[], "heal", Some(SECOND));
+    let mut run = run_with(&[], &metrics::HEAL, Some(SECOND));
     for (verb, seen) in [
         ("partition", "no problems found"),
         ("set-config", "warning: 1 partition caused by a config change"),
@@ -202,7 +209,7 @@ fn post_partition_false_positives_are_shown_separately() {
         render(&report, Format::Text, &RenderOptions::default())
     };
     // The suspicion came from a member that was itself partitioned.
-    let text = said(run_with(&[("stale_deaths.records", 2)], "convergence", Some(SECOND)));
+    let text = said(run_with(&[(&metrics::STALE_DEATHS, 2)], &metrics::CONVERGENCE, Some(SECOND)));
     assert!(text.contains("2 (false positives after a partition or restart)"), "{text}");
     assert!(text.contains("(excludes post-partition cases)"), "{text}");
 }
@@ -210,8 +217,8 @@ fn post_partition_false_positives_are_shown_separately() {
 /// Behind a firewall that blocks all inbound traffic, each push/pull sync revives the member.
 #[test]
 fn flapping_during_a_permanent_partition_is_reported() {
-    let mut run = run_with(&[("packets.cut", 9)], "convergence", None);
-    run.counters[2] = Counter { metric: "resurrections", count: 8 };
+    let mut run = run_with(&[(&metrics::PACKETS_CUT, 9)], &metrics::CONVERGENCE, None);
+    run.counters[2] = Counter { metric: &metrics::RESURRECTIONS, count: 8 };
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
     let said = "Flapping             8 (a node was marked dead, then alive again)\n";
@@ -231,12 +238,12 @@ fn a_rolling_restart_counts_leaves_and_restarts_separately() {
         ..run.samples[0].clone()
     };
     run.samples = vec![
-        sample("dissemination.t100", "a-1", 10, 1),
-        sample("dissemination.t100", "a-1", 14, 3),
-        sample("dissemination.t100", "a-2", 20, 1),
-        sample("dissemination.t100", "a-2", 24, 3),
-        sample("leave.time", "a-1", 10, 2),
-        sample("leave.time", "a-2", 20, 2),
+        sample(&metrics::DISSEMINATION_T100, "a-1", 10, 1),
+        sample(&metrics::DISSEMINATION_T100, "a-1", 14, 3),
+        sample(&metrics::DISSEMINATION_T100, "a-2", 20, 1),
+        sample(&metrics::DISSEMINATION_T100, "a-2", 24, 3),
+        sample(&metrics::LEAVE_TIME, "a-1", 10, 2),
+        sample(&metrics::LEAVE_TIME, "a-2", 20, 2),
     ];
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
@@ -260,11 +267,12 @@ fn a_rolling_restart_counts_leaves_and_restarts_separately() {
 /// other.
 #[test]
 fn fast_joins_do_not_hide_slow_convergence() {
-    let mut run = run_with(&[], "dissemination.t100", Some(SECOND / 4));
+    let mut run = run_with(&[], &metrics::DISSEMINATION_T100, Some(SECOND / 4));
     run.happened[0].verb = "join".into();
     for (after, told) in [(SECOND, false), (16 * SECOND, true)] {
         run.samples.truncate(1);
-        let sample = Sample { metric: "convergence", value: Some(after), ..run.samples[0].clone() };
+        let sample =
+            Sample { metric: &metrics::CONVERGENCE, value: Some(after), ..run.samples[0].clone() };
         run.samples.push(sample);
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
@@ -286,7 +294,7 @@ fn a_rejoined_member_counts_toward_all_nodes() {
     for (back, wanted) in [(None, "by all 62 nodes"), (Some(join), "by 62 nodes")] {
         run.happened.extend(back);
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
-        assert_eq!(cases::find(&report, "false_positives.episodes")[0].observers(), wanted);
+        assert_eq!(cases::find(&report, &metrics::FALSE_POSITIVES)[0].observers(), wanted);
     }
 }
 
@@ -299,8 +307,9 @@ fn a_failed_count_threshold_blames_no_individual_sample() {
 
 #[test]
 fn false_positives_report_how_many_involved_an_impaired_node() {
-    let counts = [("false_positives.records", 3), ("false_positives.records.unimpaired", 1)];
-    let run = run_with(&counts, "detection.all", Some(SECOND));
+    let counts =
+        [(&metrics::FALSE_POSITIVES_RECORDS, 3), (&metrics::FALSE_POSITIVES_UNIMPAIRED, 1)];
+    let run = run_with(&counts, &metrics::DETECTION_ALL, Some(SECOND));
     let text = render(
         &Report::new(scenario_info(), vec![run], &[]),
         Format::Markdown,
@@ -319,9 +328,9 @@ fn the_headline_uses_only_the_samples_of_its_own_metric() {
         value: Some(value),
         ..run.samples[0].clone()
     };
-    let crash = vec![sample("detection.first", "crash-1", 6 * SECOND)];
-    let restarts = [0; 3].map(|value| sample("dissemination.t100", "restart-1", value));
-    let update = sample("dissemination.t100", "update-1", 2 * SECOND);
+    let crash = vec![sample(&metrics::DETECTION_FIRST, "crash-1", 6 * SECOND)];
+    let restarts = [0; 3].map(|value| sample(&metrics::DISSEMINATION_T100, "restart-1", value));
+    let update = sample(&metrics::DISSEMINATION_T100, "update-1", 2 * SECOND);
     let changes = restarts.into_iter().chain([update]).collect();
     for verb in ["update", "restart"] {
         let (occurrence, verb) = (format!("{verb}-1"), verb.to_owned());
@@ -423,8 +432,8 @@ fn a_crash_near_the_end_reports_that_the_run_ended_too_soon() {
         (Tally { pending: 8, missed: 1, ..none }, false),
         (Tally { superseded: 9, ..none }, false),
     ] {
-        let mut run = run_with(&[], "detection.all", None);
-        run.add_expectations("detections", tally);
+        let mut run = run_with(&[], &metrics::DETECTION_ALL, None);
+        run.add_expectations(&metrics::family::DETECTIONS, tally);
         let report = Report::new(scenario_info(), vec![run], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
         let said = "never reached all nodes (the run ended too soon)";
@@ -437,7 +446,7 @@ fn a_crash_near_the_end_reports_that_the_run_ended_too_soon() {
 #[test]
 fn a_partition_near_the_end_reports_that_the_run_ended_too_soon() {
     for (end, too_late) in [(85, true), (60, false)] {
-        let mut run = run_with(&[], "heal", None);
+        let mut run = run_with(&[], &metrics::HEAL, None);
         run.samples[0].time = end * SECOND;
         let info = ScenarioInfo { longest_suspicion_ns: Some(25 * SECOND), ..scenario_info() };
         let report = Report::new(info, vec![run], &[]);
@@ -535,13 +544,13 @@ impl Random {
                 });
             }
         }
-        for metric in METRICS.iter() {
+        for &metric in METRICS.iter() {
             let count = self.below(3) * self.below(1000);
             match metric.kind {
                 _ if self.below(4) == 0 => {}
-                MetricKind::Counter => out.counters.push(Counter { metric: metric.name, count }),
+                MetricKind::Counter => out.counters.push(Counter { metric, count }),
                 MetricKind::Gauge => out.gauges.push(Gauge {
-                    metric: metric.name,
+                    metric,
                     count: 3,
                     sum: count as f64,
                     min: 0.0,
@@ -551,7 +560,7 @@ impl Random {
                     for _ in 0..=self.below(12) {
                         let at = self.below(out.happened.len() as u64 + 1) as usize;
                         out.samples.push(Sample {
-                            metric: metric.name,
+                            metric,
                             occurrence: out
                                 .happened
                                 .get(at)
@@ -616,9 +625,9 @@ fn every_problem_is_shown_and_is_in_the_verdict() {
             for bad in answers::all(&report).iter().filter(|answer| answer.tone == Tone::Bad) {
                 assert!(text.contains(&format!("\n  {}  ", bad.subject)), "seed {seed}:\n{text}");
                 let problem = bad.problem.as_deref().expect(bad.subject);
-                let has_failed = wanted.iter().any(|t| t.metric.name == bad.metric);
-                let is_named =
-                    verdict.contains(problem) || has_failed && verdict.contains(bad.metric);
+                let has_failed = wanted.iter().any(|t| bad.is_about(t.metric));
+                let is_named = verdict.contains(problem)
+                    || has_failed && bad.metric.is_some_and(|m| verdict.contains(m.name));
                 assert!(is_named, "seed {seed}, {problem}:\n{text}");
             }
             let failed = report.thresholds.iter().filter(|t| !t.passed).count();

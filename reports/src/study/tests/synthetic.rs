@@ -1,6 +1,7 @@
 //! Synthetic sweeps for tests.
 
 use wavetank_sim_core::{
+    metrics,
     outcome::{Counter, Gauge, Outcome, Sample},
     threshold::Threshold,
 };
@@ -110,13 +111,17 @@ fn outcome(value_indices: &[usize], seed: u64, misses: bool) -> Outcome {
         exposure: 64 * 90_000_000_000,
         happened: vec![],
         samples: vec![
-            sample("detection.all", 4.0 * slow / spread * noise(1), lost),
-            sample("detection.all", 4.4 * slow / spread * noise(2), false),
-            sample("dissemination.t999", 0.08 * slow * slow * slow * spread * noise(3), false),
+            sample(&metrics::DETECTION_ALL, 4.0 * slow / spread * noise(1), lost),
+            sample(&metrics::DETECTION_ALL, 4.4 * slow / spread * noise(2), false),
+            sample(
+                &metrics::DISSEMINATION_T999,
+                0.08 * slow * slow * slow * spread * noise(3),
+                false,
+            ),
         ],
-        counters: vec![Counter { metric: "false_positives.episodes", count: false_positives }],
+        counters: vec![Counter { metric: &metrics::FALSE_POSITIVES, count: false_positives }],
         gauges: vec![Gauge {
-            metric: "bandwidth.node",
+            metric: &metrics::BANDWIDTH_NODE,
             count: 64,
             sum: 64.0 * bytes,
             min: bytes * 0.8,

@@ -212,7 +212,8 @@ timeline:
         let plan = Scenario::raw("real-consul", &text).check().map_err(|e| e.to_string())?.plan;
         let trial = |seed| {
             let run = Simulation::run(&plan, seed);
-            let time = run.samples.iter().find(|s| s.metric == "leader.election_time")?.value?;
+            let time =
+                run.samples.iter().find(|s| s.metric.name == "leader.election_time")?.value?;
             let curves = run.curves.iter().filter(|curve| curve.curve == "raft.term");
             let terms = stats::sorted(curves.flat_map(|c| &c.points).map(|point| Some(point.1)));
             Some((time as f64 / 1e9, terms.last()? - terms.first()?))

@@ -13,6 +13,7 @@ use wavetank_protocol::{Nanos, Time};
 use super::measures::{EntryKey, EntryKind};
 use crate::{
     Slot,
+    metrics::{self, Precondition},
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence, measures::RunEnd, reachability::Reachability,
         slot_bits::SlotBits, spread::Spread,
@@ -29,10 +30,6 @@ enum DnsError {
     /// The endpoint is no longer listed, but its container is running and reachable.
     Lost,
 }
-
-/// The counter name and duration metric name for each [`DnsError`].
-const METRICS: [[&str; 2]; 2] =
-    [["endpoints.stale", "endpoints.stale.time"], ["endpoints.lost", "endpoints.lost.time"]];
 
 /// A container's endpoint: its true state and the nodes that list it in DNS.
 #[derive(Debug)]
@@ -231,10 +228,10 @@ impl Endpoints {
         }
         self.closed.extend(std::mem::take(&mut self.open).into_values());
         self.closed.sort_by_key(|incident| (incident.from, incident.endpoint, incident.error));
-        outcome.add_precondition("container", !self.all.is_empty());
+        outcome.add_precondition(Precondition::Container, !self.all.is_empty());
         let mut counts = [0; 2];
         for incident in &self.closed {
-            let [counter, trend] = METRICS[incident.error as usize];
+            let [counter, trend] = metrics::ENDPOINT_ERRORS[incident.error as usize];
             let ContainerEndpoint { occurrence, node, .. } = &self.all[&incident.endpoint];
             let count = incident.slots.len() as u64;
             counts[incident.error as usize] += count;
@@ -247,7 +244,7 @@ impl Endpoints {
                 value: incident.until.map(|until| until - incident.from),
             });
             outcome.troubles.push(Incident {
-                metric: counter.to_owned(),
+                metric: counter.name.to_owned(),
                 occurrence: occurrence.clone(),
                 subject: node.clone(),
                 from: incident.from.since_start(),

@@ -6,10 +6,11 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use wavetank_applications::app::{Entry, Event, Kind, ReceivedVia};
 use wavetank_protocol::{Nanos, Time, belief::MemberId};
 
-use super::{endpoints::Endpoints, metrics::AppCounts, quorum::QuorumLosses};
+use super::{endpoints::Endpoints, quorum::QuorumLosses};
 use crate::{
     Slot,
     expectation::{Deadline, Excuse, State, Tally},
+    metrics::{self, AppCounts, Component, Metric, Precondition, family},
     observe::{
         ClusterRef, MAX_LISTED_NAMES, Occurrence,
         coverage::{Coverage, MAX_EXACT_NODES},
@@ -20,7 +21,7 @@ use crate::{
         results::max_incidents,
         spread::{SpreadKey, SpreadKind, Spreads},
     },
-    outcome::{Counter, Incident, Outcome, Sample},
+    outcome::{Incident, Outcome, Sample},
     plan::{EntryIndex, Group, Plan},
     pool::delegate::MetricsCollector,
 };
@@ -47,42 +48,64 @@ pub enum EntryKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EntryKey(pub EntryKind, pub u32);
 
-/// Defines a [`SpreadKind`] for each entry kind from its family, curve name and metric prefix.
-macro_rules! kinds {
-    ($($name:ident $family:literal $curve:literal $prefix:literal)*) => {$(
-        const $name: SpreadKind = SpreadKind {
-            family: $family,
-            curve: $curve,
-            times: [
-                concat!($prefix, ".t50"),
-                concat!($prefix, ".t90"),
-                concat!($prefix, ".t99"),
-                concat!($prefix, ".t999"),
-                concat!($prefix, ".t100"),
-            ],
-            missed: concat!($prefix, ".missed"),
-        };
-    )*};
-}
-
-kinds! {
-    BROADCAST "broadcasts" "broadcast" "broadcast"
-    SILENCE "silences" "silence" "silences"
-    INSTANCE "ring" "ring" "ring"
-    ENDPOINT "endpoints" "endpoint" "endpoints"
-}
+const BROADCAST: SpreadKind = SpreadKind {
+    family: &family::BROADCASTS,
+    curve: "broadcast",
+    times: [
+        Some(&metrics::BROADCAST_T50),
+        Some(&metrics::BROADCAST_T90),
+        Some(&metrics::BROADCAST_T99),
+        Some(&metrics::BROADCAST_T999),
+        Some(&metrics::BROADCAST_T100),
+    ],
+};
+const SILENCE: SpreadKind = SpreadKind {
+    family: &family::SILENCES,
+    curve: "silence",
+    times: [
+        Some(&metrics::SILENCES_T50),
+        Some(&metrics::SILENCES_T90),
+        Some(&metrics::SILENCES_T99),
+        Some(&metrics::SILENCES_T999),
+        Some(&metrics::SILENCES_T100),
+    ],
+};
+const INSTANCE: SpreadKind = SpreadKind {
+    family: &family::RING,
+    curve: "ring",
+    times: [
+        Some(&metrics::RING_T50),
+        Some(&metrics::RING_T90),
+        Some(&metrics::RING_T99),
+        Some(&metrics::RING_T999),
+        Some(&metrics::RING_T100),
+    ],
+};
+const ENDPOINT: SpreadKind = SpreadKind {
+    family: &family::ENDPOINTS,
+    curve: "endpoint",
+    times: [
+        Some(&metrics::ENDPOINTS_T50),
+        Some(&metrics::ENDPOINTS_T90),
+        Some(&metrics::ENDPOINTS_T99),
+        Some(&metrics::ENDPOINTS_T999),
+        Some(&metrics::ENDPOINTS_T100),
+    ],
+};
 
 /// A direct message has one recipient, so it has only one delivery time.
 const DIRECT: SpreadKind = SpreadKind {
-    family: "direct",
+    family: &family::DIRECT,
     curve: "direct",
-    times: ["", "", "", "", "direct.t100"],
-    missed: "direct.missed",
+    times: [None, None, None, None, Some(&metrics::DIRECT_T100)],
 };
 
 /// A node that joins a network is the only recipient of each endpoint that is already there.
-const EXISTING_ENDPOINT: SpreadKind =
-    SpreadKind { curve: "", times: ["", "", "", "", "endpoints.sync.time"], ..ENDPOINT };
+const EXISTING_ENDPOINT: SpreadKind = SpreadKind {
+    curve: "",
+    times: [None, None, None, None, Some(&metrics::ENDPOINTS_SYNC_TIME)],
+    ..ENDPOINT
+};
 
 impl EntryKind {
     /// Returns the name of the dissemination curve for this kind of entry.
@@ -158,9 +181,9 @@ struct ExpectedNotification {
 
 impl ExpectedNotification {
     /// Returns an incident that lasts until the notification was `sent`, or else until `end`.
-    fn incident(&self, metric: &str, sent: Option<Time>, end: Time) -> Incident {
+    fn incident(&self, metric: &Metric, sent: Option<Time>, end: Time) -> Incident {
         Incident {
-            metric: metric.to_owned(),
+            metric: metric.name.to_owned(),
             occurrence: self.occurrence.clone(),
             from: self.since.since_start(),
             until: sent.map(Time::since_start),
@@ -225,7 +248,7 @@ impl AppMeasures {
             let from = self.stopped_at.get(member).copied().unwrap_or(Time::ZERO);
             let name = |&slot: &Slot| end.levels.processes.name_at(slot, from, end.cluster);
             Incident {
-                metric: "ring.gone".to_owned(),
+                metric: metrics::RING_GONE.name.to_owned(),
                 subject: end.cluster.member_name(*member),
                 from: from.since_start(),
                 held: (end.cluster.now - from).saturating_mul(slots.len() as u64),
@@ -250,7 +273,7 @@ impl AppMeasures {
     ) {
         let now = cluster.now.since_start();
         let mut new = Incident {
-            metric: "ring.unhealthy".to_owned(),
+            metric: metrics::RING_UNHEALTHY.name.to_owned(),
             subject: cluster.member_name(member),
             from: now.saturating_sub(duration),
             until: Some(now),
@@ -321,13 +344,16 @@ impl AppMeasures {
             tally.expected += 1;
             tally.record(state);
             if matches!(state, State::Missed) {
-                let incident =
-                    notification.incident("notifications.missed", notification.first_sent, end);
+                let incident = notification.incident(
+                    &metrics::NOTIFICATIONS_MISSED,
+                    notification.first_sent,
+                    end,
+                );
                 self.wrong_notifications[0].push(incident);
             }
             if firing && notification.first_sent.is_none() && notification.deadline.is_some() {
                 self.samples.push(Sample {
-                    metric: "notifications.time",
+                    metric: &metrics::NOTIFICATIONS_TIME,
                     occurrence: notification.occurrence.clone(),
                     subject: String::new(),
                     observer: String::new(),
@@ -352,7 +378,8 @@ impl AppMeasures {
         let Some(notification) = self.notifications.get_mut(&delivered.key) else { return };
         if notification.silenced {
             self.counts.notifications_silenced += 1;
-            let incident = notification.incident("notifications.silenced", Some(sent), sent);
+            let incident =
+                notification.incident(&metrics::NOTIFICATIONS_SILENCED, Some(sent), sent);
             self.wrong_notifications[1]
                 .push(Incident { subject: delivered.peer.clone(), ..incident });
             return;
@@ -371,14 +398,14 @@ impl AppMeasures {
         if let Some(last_sent) = last_sent.filter(|&last| sent < last + delivered.repeat_interval) {
             if !std::mem::replace(&mut notification.sent_twice, true) {
                 self.counts.notifications_duplicates += 1;
-                sample("notifications.duplicates.after", last_sent);
+                sample(&metrics::NOTIFICATIONS_DUPLICATES_AFTER, last_sent);
             }
             return;
         }
         // The delay of a resolved notification depends only on `group_interval`.
         let (_, firing) = delivered.key;
         if last_sent.is_none() && firing {
-            sample("notifications.time", notification.since);
+            sample(&metrics::NOTIFICATIONS_TIME, notification.since);
         }
         self.counts.notifications += 1;
         notification.first_sent.get_or_insert(sent);
@@ -421,20 +448,20 @@ impl Measures for AppMeasures {
         outcome.troubles.append(&mut quorum_losses);
         self.count_notifications();
         let notifications = self.tally_notifications(end.cluster.now);
-        outcome.add_expectations("notifications", notifications);
+        outcome.add_expectations(&family::NOTIFICATIONS, notifications);
         outcome.samples.append(&mut self.samples);
         self.list_worst_incidents(outcome);
         let [endpoints_stale, endpoints_lost] = self.endpoints.finish(end, outcome);
         self.counts = AppCounts {
-            broadcast_missed: totals("broadcasts").tally.missed,
-            broadcast_pushpull: totals("broadcasts").by_push_pull,
-            direct_missed: totals("direct").tally.missed,
-            silences: totals("silences").sent,
-            silences_late: totals("silences").late,
-            silences_missed: totals("silences").tally.missed,
-            ring_missed: totals("ring").tally.missed,
+            broadcast_missed: totals(&family::BROADCASTS).tally.missed,
+            broadcast_pushpull: totals(&family::BROADCASTS).by_push_pull,
+            direct_missed: totals(&family::DIRECT).tally.missed,
+            silences: totals(&family::SILENCES).sent,
+            silences_late: totals(&family::SILENCES).late,
+            silences_missed: totals(&family::SILENCES).tally.missed,
+            ring_missed: totals(&family::RING).tally.missed,
             ring_gone: self.stale_instances.len() as u64,
-            endpoints_missed: totals("endpoints").tally.missed,
+            endpoints_missed: totals(&family::ENDPOINTS).tally.missed,
             endpoints_stale,
             endpoints_lost,
             notifications_missed: notifications.missed,
@@ -443,21 +470,24 @@ impl Measures for AppMeasures {
         let is_muted = |n: &ExpectedNotification| {
             n.silenced && n.deadline.is_some_and(|limit| n.since + limit.due < end.cluster.now)
         };
-        outcome.add_precondition("silenced alert", self.notifications.values().any(is_muted));
-        // Prefixes of the counters that apply to this kind of application.
-        let prefixes: &[&str] = match self.kind {
-            Kind::UserProgram => &["messages", "broadcast", "direct"],
-            Kind::Alertmanager => &["messages", "silences", "notifications"],
-            Kind::Ring => &["messages", "ring"],
-            Kind::NetworkDb => &["messages", "endpoints", "bulk_sync"],
+        outcome.add_precondition(
+            Precondition::SilencedAlert,
+            self.notifications.values().any(is_muted),
+        );
+        let component = match self.kind {
+            Kind::UserProgram => Component::Custom,
+            Kind::Alertmanager => Component::Alertmanager,
+            Kind::Ring => Component::Ring,
+            Kind::NetworkDb => Component::Docker,
         };
-        let counters = self.counts.list().map(Counter::from).into_iter();
-        let applies = |c: &Counter| prefixes.iter().any(|prefix| c.metric.starts_with(prefix));
-        outcome.counters.extend(counters.filter(applies));
+        let components = [Component::Applications, component];
+        outcome
+            .counters
+            .extend(self.counts.list().filter(|c| components.contains(&c.metric.component)));
         let uptime = |slot| if self.has_app(slot) { end.levels.uptime(slot) } else { 0 };
         let means = self.queues.means(end.cluster.now, uptime);
-        outcome.gauges.push(gauge("queue.broadcast.depth", means));
-        outcome.gauges.push(gauge("queue.broadcast.depth.max", self.queues.maxima(uptime)));
+        outcome.gauges.push(gauge(&metrics::QUEUE_BROADCAST_DEPTH, means));
+        outcome.gauges.push(gauge(&metrics::QUEUE_BROADCAST_DEPTH_MAX, self.queues.maxima(uptime)));
     }
 }
 

@@ -5,7 +5,6 @@
 
 mod endpoints;
 pub mod measures;
-mod metrics;
 mod quorum;
 
 use std::collections::BTreeMap;
@@ -35,7 +34,6 @@ use crate::{
     views::NodeView,
     watch::{self, AppStep, emit},
 };
-pub use metrics::{AppCounts, FAMILIES, METRICS, SPREAD_TIMES};
 
 impl AppOutbox for NodeOutbox<'_> {
     #[inline]

@@ -6,7 +6,7 @@ use wavetank_applications::app::Kind;
 use wavetank_protocol::{Time, belief::MemberId};
 
 use crate::{
-    Slot,
+    Slot, metrics,
     observe::{MAX_LISTED_NAMES, measures::RunEnd},
     outcome::Incident,
     plan::Plan,
@@ -79,7 +79,7 @@ impl QuorumLosses {
             let slots: BTreeSet<Slot> = losses.iter().map(|loss| loss.slot).collect();
             let name = |&slot: &Slot| end.levels.processes.name_at(slot, from, end.cluster);
             Incident {
-                metric: "ring.quorum_lost".to_owned(),
+                metric: metrics::RING_QUORUM_LOST.name.to_owned(),
                 subject: end.cluster.member_name(subject),
                 from: from.since_start(),
                 until: losses.iter().all(|loss| loss.until.is_some()).then(|| last.since_start()),

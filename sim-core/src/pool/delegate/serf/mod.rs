@@ -5,7 +5,6 @@
 
 mod digest;
 pub mod measures;
-mod metrics;
 
 use std::collections::BTreeMap;
 
@@ -42,8 +41,6 @@ use crate::{
     views::{NodeView, Views},
     watch::{self, Detail, SerfStep, emit},
 };
-pub use measures::SerfCounts;
-pub use metrics::{EVENT_TIMES, FAMILIES, METRICS, QUERY_TIMES};
 
 /// RNG stream number for tag ordering (serf 8). A node's own streams have lower numbers.
 const TAG_ORDER_STREAM: u64 = 48;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use wavetank_protocol::{Time, belief::MemberId, serf::Status};
 
 use crate::{
-    Slot,
+    Slot, metrics,
     observe::{incidents::Incidents, slot_bits::SlotBits},
     outcome::Sample,
 };
@@ -51,7 +51,7 @@ impl Failed {
 fn sample(occurrence: String, time: Time, value: Option<u64>) -> Sample {
     let (subject, observer) = (String::new(), String::new());
     Sample {
-        metric: "reconnect.time",
+        metric: &metrics::RECONNECT_TIME,
         occurrence,
         subject,
         observer,
@@ -64,7 +64,7 @@ impl Members {
     /// Creates an empty tracker that lists at most `max_listed` incidents of members stuck in the
     /// leaving state.
     pub const fn new(max_listed: usize) -> Self {
-        let leaving = Incidents::new("stuck_leaving", max_listed);
+        let leaving = Incidents::new(max_listed);
         Self { failed: BTreeMap::new(), last_recovered: None, leaving, samples: Vec::new() }
     }
 

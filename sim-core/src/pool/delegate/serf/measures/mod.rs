@@ -4,7 +4,6 @@
 //! as are members that Serf considers failed or leaving (`members`). Clocks, queues and coordinates
 //! are sampled every simulated second, or less often in long runs (`periodic`).
 
-mod counts;
 mod members;
 mod periodic;
 mod queries;
@@ -23,6 +22,7 @@ use wavetank_protocol::{
 
 use crate::{
     Slot,
+    metrics::{self, SerfCounts, family},
     observe::{
         ClusterRef, Occurrence,
         coverage::MAX_EXACT_NODES,
@@ -32,12 +32,11 @@ use crate::{
         slot_bits::SlotBits,
         spread::{SpreadKey, SpreadKind, Spreads},
     },
-    outcome::{Counter, Outcome},
+    outcome::Outcome,
     plan::{EntryIndex, Plan},
     pool::delegate::MetricsCollector,
 };
 
-pub use counts::SerfCounts;
 use members::Members;
 use periodic::PeriodicSamples;
 use queries::{Queries, Query};
@@ -52,16 +51,26 @@ pub enum MessageKey {
 }
 
 const EVENT: SpreadKind = SpreadKind {
-    family: "events",
+    family: &family::EVENTS,
     curve: "event",
-    times: ["event.t50", "event.t90", "event.t99", "event.t999", "event.t100"],
-    missed: "event.missed",
+    times: [
+        Some(&metrics::EVENT_T50),
+        Some(&metrics::EVENT_T90),
+        Some(&metrics::EVENT_T99),
+        Some(&metrics::EVENT_T999),
+        Some(&metrics::EVENT_T100),
+    ],
 };
 const QUERY: SpreadKind = SpreadKind {
-    family: "queries",
+    family: &family::QUERIES,
     curve: "query",
-    times: ["query.t50", "query.t90", "query.t99", "query.t999", "query.t100"],
-    missed: "query.missed",
+    times: [
+        Some(&metrics::QUERY_T50),
+        Some(&metrics::QUERY_T90),
+        Some(&metrics::QUERY_T99),
+        Some(&metrics::QUERY_T999),
+        Some(&metrics::QUERY_T100),
+    ],
 };
 
 impl SpreadKey for MessageKey {
@@ -222,9 +231,9 @@ impl Measures for SerfMeasures {
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
         let (cluster, counts) = (end.cluster, &mut self.counts);
         let totals = self.spreads.finish(end, outcome);
-        counts.event_missed = totals("events").tally.missed;
-        counts.query_missed = totals("queries").tally.missed;
-        counts.event_pushpull = totals("events").by_push_pull;
+        counts.event_missed = totals(&family::EVENTS).tally.missed;
+        counts.query_missed = totals(&family::QUERIES).tally.missed;
+        counts.event_pushpull = totals(&family::EVENTS).by_push_pull;
         self.queries.finish(end, counts, outcome);
         for (member, observer, mut sample) in self.members.finish() {
             sample.subject = cluster.member_name(member);
@@ -235,11 +244,13 @@ impl Measures for SerfMeasures {
         let (stuck, more) = self.members.leaving.finish_open(cluster.now, runs);
         counts.stuck_leaving = stuck.len() as u64 + more;
         let processes = &end.levels.processes;
-        let stuck = stuck.iter().map(|one| one.with_names(String::new(), processes, cluster));
+        let stuck = stuck
+            .iter()
+            .map(|one| one.with_names(&metrics::STUCK_LEAVING, String::new(), processes, cluster));
         outcome.troubles.extend(stuck);
         outcome.unlisted.troubles += more;
         outcome.curves.extend(self.periodic.curves());
-        outcome.counters.extend(counts.list().map(Counter::from));
+        outcome.counters.extend(counts.list());
         let uptime = |slot| if self.has_serf(slot) { end.levels.uptime(slot) } else { 0 };
         outcome.gauges.extend(self.periodic.gauges(cluster.now, uptime));
     }

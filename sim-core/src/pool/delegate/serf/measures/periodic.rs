@@ -9,6 +9,7 @@ use wavetank_protocol::{
 
 use crate::{
     Slot,
+    metrics::{self, Metric},
     observe::{
         levels::{SlotLevels, gauge},
         slot_bits::SlotBits,
@@ -23,15 +24,17 @@ const MAX_PAIRS: usize = 256;
 /// Maximum number of points in a curve.
 const MAX_POINTS: usize = 480;
 
-const CLOCKS: [&str; 3] = ["clock.member.skew", "clock.event.skew", "clock.query.skew"];
+const CLOCKS: [&Metric; 3] =
+    [&metrics::CLOCK_MEMBER_SKEW, &metrics::CLOCK_EVENT_SKEW, &metrics::CLOCK_QUERY_SKEW];
 /// The mean depth metric, maximum depth metric and curve name for each queue in `QueueName::ALL`.
-const QUEUES: [[&str; 3]; 3] = [
-    ["queue.intent.depth", "queue.intent.depth.max", "queue.intent"],
-    ["queue.query.depth", "queue.query.depth.max", "queue.query"],
-    ["queue.event.depth", "queue.event.depth.max", "queue.event"],
+const QUEUES: [(&Metric, &Metric, &str); 3] = [
+    (&metrics::QUEUE_INTENT_DEPTH, &metrics::QUEUE_INTENT_DEPTH_MAX, "queue.intent"),
+    (&metrics::QUEUE_QUERY_DEPTH, &metrics::QUEUE_QUERY_DEPTH_MAX, "queue.query"),
+    (&metrics::QUEUE_EVENT_DEPTH, &metrics::QUEUE_EVENT_DEPTH_MAX, "queue.event"),
 ];
 /// Counters whose cumulative values are included in each sample.
-const SAMPLED_COUNTERS: [&str; 3] = ["member.flap", "left_as_failed", "queue.pruned"];
+const SAMPLED_COUNTERS: [&Metric; 3] =
+    [&metrics::MEMBER_FLAP, &metrics::LEFT_AS_FAILED, &metrics::QUEUE_PRUNED];
 
 /// One periodic sample.
 #[derive(Clone, Copy, Debug)]
@@ -209,13 +212,16 @@ impl PeriodicSamples {
     pub fn gauges(&self, end: Time, uptime: impl Fn(Slot) -> Nanos + Copy) -> Vec<Gauge> {
         let mut gauges = Vec::new();
         for i in [0, 2, 1] {
-            gauges.push(gauge(QUEUES[i][0], self.depths[i].means(end, uptime)));
-            gauges.push(gauge(QUEUES[i][1], self.depths[i].maxima(uptime)));
+            gauges.push(gauge(QUEUES[i].0, self.depths[i].means(end, uptime)));
+            gauges.push(gauge(QUEUES[i].1, self.depths[i].maxima(uptime)));
         }
         gauges.extend(self.skew);
         if !self.errors.is_empty() {
             // All pairs have equal weight.
-            gauges.push(gauge("coordinate.error", self.errors.iter().map(|error| (*error, 1))));
+            gauges.push(gauge(
+                &metrics::COORDINATE_ERROR,
+                self.errors.iter().map(|error| (*error, 1)),
+            ));
         }
         gauges
     }
@@ -234,19 +240,19 @@ impl PeriodicSamples {
         };
         let mut curves = Vec::new();
         for i in [0, 2, 1] {
-            curves.push(curve(QUEUES[i][2], &|p| Some(f64::from(p.depths[i]))));
+            curves.push(curve(QUEUES[i].2, &|p| Some(f64::from(p.depths[i]))));
         }
         for (i, clock) in CLOCKS.into_iter().enumerate() {
-            curves.push(curve(clock, &|p| Some(p.skew[i] as f64)));
+            curves.push(curve(clock.name, &|p| Some(p.skew[i] as f64)));
         }
         for (i, count) in SAMPLED_COUNTERS.into_iter().enumerate() {
-            let mut curve = curve(count, &|p| Some(p.counts[i] as f64));
+            let mut curve = curve(count.name, &|p| Some(p.counts[i] as f64));
             // A count is constant for most of a run.
             curve.points.dedup_by_key(|p| p.1);
             curves.push(curve);
         }
         if points.iter().any(|p| p.error.is_some()) {
-            curves.push(curve("coordinate.error", &|p| p.error.map(|e| e[0])));
+            curves.push(curve(metrics::COORDINATE_ERROR.name, &|p| p.error.map(|e| e[0])));
             curves.push(curve("coordinate.error.p90", &|p| p.error.map(|e| e[1])));
         }
         curves

@@ -11,10 +11,10 @@ use wavetank_protocol::{
     serf::{event::Receipt, lamport::LTime},
 };
 
-use super::SerfCounts;
 use crate::{
     Slot,
     expectation::{Deadline, State},
+    metrics::{self, SerfCounts, family},
     observe::{
         ClusterRef,
         coverage::thin_out,
@@ -227,10 +227,15 @@ impl Queries {
             query.close(Ending::RunEnded, cluster.now);
             let asker = cluster.member_name(query.asker.1);
             for (family, metric, answers, missing) in [
-                ("acks", "query.ack.time", &query.acks, &mut counts.query_acks_missing),
                 (
-                    "responses",
-                    "query.response.time",
+                    &family::ACKS,
+                    &metrics::QUERY_ACK_TIME,
+                    &query.acks,
+                    &mut counts.query_acks_missing,
+                ),
+                (
+                    &family::RESPONSES,
+                    &metrics::QUERY_RESPONSE_TIME,
                     &query.responses,
                     &mut counts.query_responses_missing,
                 ),

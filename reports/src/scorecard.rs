@@ -1,9 +1,10 @@
 //! The scorecard: the metrics that every run, comparison, sweep and search shows.
 //!
 //! A setting that improves one of them usually costs another, so they are always shown together.
+//! The main rows are listed here. Every other metric whose role is `Problem` gets a row when needed.
 
 use wavetank_sim_core::{
-    metrics::{self, Metric},
+    metrics::{self, METRICS, Metric},
     outcome::{MetricKind, Unit},
     threshold::Aggregate::{self, Count, Mean, Median, Rate, Share},
 };
@@ -11,7 +12,7 @@ use wavetank_sim_core::{
 use crate::{
     document::{Block, Cell, Table},
     report::{
-        Figure, NO_DATA, Report,
+        FLAPPING_INPUTS, Figure, NO_DATA, Report,
         dissemination::{Curve, Curves},
     },
     terminal::Tone,
@@ -100,13 +101,58 @@ pub(crate) fn lists_zero(metric: &Metric) -> bool {
     ROWS.iter().any(|row| row.1 == metric && matches!(row.3, Shown::Always | Shown::NonzeroOrFull))
 }
 
-/// Returns all metrics that can be on the scorecard.
+/// Returns all metrics that the main rows can have.
 pub fn all() -> impl Iterator<Item = Figure> {
     rows().map(|row| row.1)
 }
 
-/// Returns the scorecard's metrics that at least one of the reports has measured.
+/// Returns every metric that [`figures`] reads, apart from the denominators of shares.
+pub fn inputs() -> impl Iterator<Item = &'static Metric> {
+    ROWS.iter().map(|row| row.1).chain(problems()).chain(FLAPPING_INPUTS)
+}
+
+fn problems() -> impl Iterator<Item = &'static Metric> {
+    METRICS.iter().copied().filter(|metric| metric.is_problem())
+}
+
+/// Returns the metrics by which reports are compared: the main rows, every problem that occurred in
+/// any report, and one measured time for each other topic that can have a problem.
 pub fn figures(reports: &[&Report]) -> Vec<Figure> {
+    let mut figures = main_figures(reports);
+    for metric in problems() {
+        let occurred = reports.iter().any(|report| report.occurrences(metric) > 0);
+        let is_trend = metric.kind == MetricKind::Trend;
+        let needs_row = if is_trend {
+            reports.iter().any(|report| report.metrics.contains_key(metric.name))
+                && figures.iter().all(|figure| figure.metric.topic != metric.topic)
+        } else {
+            occurred && figures.iter().all(|figure| figure.metric != metric)
+        };
+        figures.extend(needs_row.then(|| Figure::default_for(metric)));
+        if is_trend && occurred {
+            figures.extend(max_if_missing_is_hidden(&figures, metric, reports));
+        }
+    }
+    figures
+}
+
+/// Returns a trend's `max` if a report has missing samples that none of `figures` reveals. A median
+/// can hide up to half of them.
+pub(crate) fn max_if_missing_is_hidden(
+    figures: &[Figure],
+    trend: &'static Metric,
+    reports: &[&Report],
+) -> Option<Figure> {
+    let is_infinite = |figure: &Figure| {
+        reports.iter().any(|report| figure.value(report).is_some_and(f64::is_infinite))
+    };
+    let max = Figure::new(trend, Aggregate::Max);
+    let mut shown = figures.iter().filter(|figure| figure.metric == trend);
+    (trend.kind == MetricKind::Trend && !shown.any(is_infinite) && is_infinite(&max)).then_some(max)
+}
+
+/// Returns the metrics of the main rows that at least one of the reports has measured.
+pub fn main_figures(reports: &[&Report]) -> Vec<Figure> {
     let is_shown = |figure: &Figure, shown| {
         let mut values = reports.iter().filter_map(|report| figure.value(report));
         values.any(|value| matches!(shown, Shown::Always | Shown::Measured) || value > 0.0)
@@ -130,7 +176,13 @@ pub fn position(figure: &Figure) -> Option<usize> {
 
 /// Returns the row label for any metric.
 pub fn label(figure: &Figure) -> String {
-    position(figure).map_or_else(|| capitalized(&full_name(figure)), |row| ROWS[row].0.to_owned())
+    match position(figure) {
+        Some(row) => ROWS[row].0.to_owned(),
+        None if figure.metric.is_problem() && *figure == Figure::default_for(figure.metric) => {
+            capitalized(figure.metric.noun)
+        }
+        None => capitalized(&full_name(figure)),
+    }
 }
 
 /// Formats a value: `never` if it is infinite, and `no data` if it is `None`.
@@ -152,6 +204,8 @@ pub struct Change {
     pub values: [Option<f64>; 2],
     /// The number of events behind each value, if the metric counts events.
     pub events: Option<[u64; 2]>,
+    /// Whether the second value shows a problem, and the first has no data.
+    pub is_new_problem: bool,
 }
 
 impl Change {
@@ -159,15 +213,22 @@ impl Change {
     pub fn new(figure: Figure, reports: [&Report; 2]) -> Self {
         let counts = figure.metric.kind == MetricKind::Counter && figure.metric.unit == Unit::Count;
         let events = counts.then(|| reports.map(|r| r.view(figure.metric).count()));
-        Self { figure, values: reports.map(|report| figure.value(report)), events }
+        let values = reports.map(|report| figure.value(report));
+        let is_new_problem = values[0].is_none()
+            && reports[1].occurrences(figure.metric) > 0
+            && (figure.metric.kind != MetricKind::Trend || values[1] == Some(f64::INFINITY));
+        Self { figure, values, events, is_new_problem }
     }
 
     /// Returns how many times worse the metric became. A factor below 1 is an improvement.
     ///
-    /// "Never" and a loss of data are infinitely worse. Going from no events to `n` counts as a
-    /// factor of `n + 1`.
+    /// "Never", a loss of data and a new problem are infinitely worse. Going from no events to `n`
+    /// counts as a factor of `n + 1`.
     pub fn factor(&self) -> f64 {
         let [a, b] = self.values.map(|value| value.unwrap_or(f64::INFINITY));
+        if self.is_new_problem {
+            return f64::INFINITY;
+        }
         if a == b || self.values[0].is_none() {
             return 1.0;
         }
@@ -292,7 +353,8 @@ mod tests {
             ("query.acks:rate", [Some(4.0), Some(1.0)], Some([4, 1]), 4.0),
         ] {
             let figure = Figure::parse(figure).expect("the metric is valid");
-            assert_eq!(Change { figure, values, events }.factor(), factor, "{figure} {values:?}");
+            let change = Change { figure, values, events, is_new_problem: false };
+            assert_eq!(change.factor(), factor, "{figure} {values:?}");
         }
     }
 

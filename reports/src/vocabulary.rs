@@ -17,12 +17,6 @@ pub fn noun(figure: &Figure) -> String {
     }
 }
 
-/// Replaces dots and underscores with spaces if `noun` contains the raw metric name.
-pub(crate) fn with_spaces(noun: &str, figure: &Figure) -> String {
-    let key = figure.metric.name;
-    noun.replace(key, &key.replace(['.', '_'], " "))
-}
-
 /// Returns the display name of the aggregation, such as `p99` or `per node-hour`.
 pub(crate) fn aggregate(figure: &Figure) -> String {
     match (figure.aggregate, figure.metric.kind) {
@@ -40,5 +34,5 @@ pub(crate) fn aggregate(figure: &Figure) -> String {
 
 /// Returns the full name for axes and tables, such as `failure detection, p99`.
 pub(crate) fn full_name(figure: &Figure) -> String {
-    format!("{}, {}", with_spaces(figure.metric.noun, figure), aggregate(figure))
+    format!("{}, {}", figure.metric.noun, aggregate(figure))
 }

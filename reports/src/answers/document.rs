@@ -45,7 +45,7 @@ impl Report {
             let sentences = answer.sentences.iter().map(|s| sentence(s)).collect();
             (answer.subject.to_owned(), answer.tone, sentences)
         });
-        let figures = scorecard::figures(&[self]);
+        let figures = scorecard::main_figures(&[self]);
         let table = scorecard::table(&figures, &[("value", self)]);
         document.add(Visibility::HtmlOnly, scorecard::TITLE, scorecard::blocks(table, &figures));
         document.add(Visibility::NotInText, "", vec![Block::Answers(answer_texts.collect())]);

@@ -25,10 +25,6 @@ pub(super) const LAG: &str = metrics::REAL_LAG.problem().label;
 pub(super) const REFUTATION: Timing =
     Timing::new(&metrics::REAL_REFUTATION, "suspicion", "to refute a suspicion");
 
-/// The lag above which real agents may miss probe deadlines, in nanoseconds. It is half of
-/// memberlist's LAN probe timeout.
-const MAX_HARMLESS_LAG: f64 = 250e6;
-
 impl Report {
     /// Returns whether the report comes from `wavetank serve`. Such a run cannot be reproduced.
     pub fn is_real_time(&self) -> bool {
@@ -96,7 +92,7 @@ fn suspicions(report: &Report) -> Answer<'_> {
 fn lag(report: &Report) -> Answer<'_> {
     let Some(lag) = gauge(report, &metrics::REAL_LAG) else { return Answer::default() };
     let max = brief(lag.max, Unit::Nanoseconds);
-    if lag.max <= MAX_HARMLESS_LAG {
+    if report.occurrences(&metrics::REAL_LAG) == 0 {
         return Answer::new(
             LAG,
             Some(&metrics::REAL_LAG),

@@ -42,8 +42,8 @@ pub(super) fn all<'a>(report: &'a Report, earlier: &[Answer<'_>]) -> Vec<Answer<
 
 /// Returns the result for a problem counter, which is empty if the problem never occurred.
 pub(super) fn answer<'a>(report: &'a Report, metric: &'static Metric) -> Answer<'a> {
-    let count = count(report, metric);
-    if count == 0 || metric == &metrics::RESURRECTIONS && !is_flapping(report) {
+    let count = report.occurrences(metric);
+    if count == 0 {
         return Answer::default();
     }
     let is_single_peer = || {
@@ -115,18 +115,6 @@ fn false_positive_rate(report: &Report) -> Answer<'_> {
         _ => String::new(),
     };
     answer(format!("{} per node-hour{interval}", rate(c.rate_per_node_hour)))
-}
-
-/// Returns whether permanently partitioned nodes were marked dead and then alive again, as happens
-/// behind a firewall that blocks inbound traffic. Neither the false-positive metrics nor `heal` show
-/// this.
-fn is_flapping(report: &Report) -> bool {
-    let counted_deaths =
-        count(report, &metrics::FALSE_POSITIVES_RECORDS) + count(report, &metrics::STALE_DEATHS);
-    let resurrections = count(report, &metrics::RESURRECTIONS);
-    let is_cut =
-        count(report, &metrics::PACKETS_CUT) > 0 && samples(report, &metrics::HEAL).count() == 0;
-    is_cut && resurrections > counted_deaths
 }
 
 /// Reports a merge of separate clusters, which causes most other problems of its run.

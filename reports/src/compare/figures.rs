@@ -1,7 +1,7 @@
 //! Selects the metrics to compare and checks regression conditions.
 
 use wavetank_sim_core::{
-    metrics::{self, METRICS, Metric, metric, suggestion},
+    metrics::{METRICS, Metric, MetricRole, metric, suggestion},
     outcome::MetricKind,
     threshold::Aggregate,
 };
@@ -10,12 +10,14 @@ use super::{
     CompareOptions, ConditionResult, FigureComparison, SIGNIFICANCE, Verdict, test::Sides,
 };
 use crate::{
-    report::{self, Figure, MEDIAN, MetricView, Report, Run},
-    scorecard,
+    answers,
+    report::{self, Figure, MEDIAN, MetricView, Report},
+    scorecard::{self, max_if_missing_is_hidden},
 };
 
-/// Returns the default metrics for two reports: the scorecard, the standard set and every metric
-/// with a threshold. Most counters that are zero on both sides are omitted.
+/// Returns the default metrics for two reports: the scorecard with its problems, the declared
+/// aggregations, and every metric with a threshold. Most counters that are zero on both sides are
+/// omitted.
 pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
     let declared = |&metric: &&'static Metric| {
         metric.aggregates.iter().map(move |&aggregate| Figure { metric, aggregate })
@@ -38,9 +40,10 @@ pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
             figures.push(figure);
         }
     }
-    for trend in [&metrics::HEAL, &metrics::RECONNECT_TIME] {
-        let slowest = max_if_missing_is_hidden(&figures, trend, [a, b]);
-        figures.extend(slowest);
+    // No counter reveals the missing samples of these metrics.
+    let is_untracked = |m: &&Metric| m.role == MetricRole::Outcome && m.families.is_empty();
+    for metric in figures.clone().into_iter().map(|figure| figure.metric).filter(is_untracked) {
+        figures.extend(max_if_missing_is_hidden(&figures, metric, &[a, b]));
     }
     figures.sort_by_key(|figure| figure.metric.position());
     figures
@@ -56,32 +59,21 @@ fn canonical(aggregate: Aggregate) -> Aggregate {
 }
 
 fn is_informative(metric: &'static Metric, a: &Report, b: &Report) -> bool {
-    let is_zero = |run: &Run| run.count(metric).unwrap_or(0) == 0;
+    let has_events = |side: &&Report| {
+        if metric.is_problem() {
+            side.occurrences(metric) > 0
+        } else {
+            side.view(metric).count() > 0
+        }
+    };
     metric.kind != MetricKind::Counter
         || scorecard::lists_zero(metric)
             && [a, b].iter().any(|side| side.view(metric).why_no_data().is_none())
-        || !a.runs.iter().chain(&b.runs).all(is_zero)
+        || [a, b].iter().any(has_events)
 }
 
 fn has(report: &Report, metric: &Metric) -> bool {
     report.metrics.contains_key(metric.name)
-}
-
-/// Returns the trend's `max` if a side has missing samples that no selected aggregation reveals. A
-/// median can hide up to half of them.
-fn max_if_missing_is_hidden(
-    figures: &[Figure],
-    trend: &'static Metric,
-    sides: [&Report; 2],
-) -> Option<Figure> {
-    let is_infinite = |figure: &Figure| {
-        sides.iter().any(|report| figure.value(report).is_some_and(f64::is_infinite))
-    };
-    let shown: Vec<&Figure> = figures.iter().filter(|f| f.metric == trend).collect();
-    let greatest = Figure { metric: trend, aggregate: Aggregate::Max };
-    let is_hidden =
-        !shown.is_empty() && !shown.into_iter().any(is_infinite) && is_infinite(&greatest);
-    is_hidden.then_some(greatest)
 }
 
 /// Returns the requested metrics, plus the metrics that the conditions refer to.
@@ -101,10 +93,26 @@ pub(super) fn requested_figures(options: &CompareOptions, a: &Report, b: &Report
         }
     }
     for condition in options.conditions.iter().filter(|c| c.aggregate.is_none()) {
-        let slowest = max_if_missing_is_hidden(&figures, condition.metric, [a, b]);
+        let slowest = max_if_missing_is_hidden(&figures, condition.metric, &[a, b]);
         figures.extend(slowest);
     }
     figures
+}
+
+/// Returns the problems in the summary of B that cannot be tested, because A has no data for their
+/// metric or because they have no metric.
+pub(super) fn new_problems(a: &Report, b: &Report) -> Vec<String> {
+    let mut found = answers::all(b);
+    found.retain(|answer| {
+        answer.problem.is_some()
+            && match answer.metric {
+                Some(metric) => a.view(metric).why_no_data().is_some(),
+                None => !answers::all(a)
+                    .iter()
+                    .any(|old| old.subject == answer.subject && old.problem.is_some()),
+            }
+    });
+    found.into_iter().filter_map(|answer| answer.problem).collect()
 }
 
 /// Explains why a metric could not be compared.

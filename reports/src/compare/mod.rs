@@ -28,7 +28,7 @@ use crate::{
     stats::{Interval, holm, permutations::Permutations},
     terminal::Tone,
     units::{self, plural},
-    vocabulary::{noun, with_spaces},
+    vocabulary::noun,
 };
 
 pub use figures::{Condition, default_figures, margin};
@@ -115,6 +115,9 @@ pub struct Comparison {
     /// The scorecard metrics that A measured and B did not.
     #[serde(skip)]
     lost: Vec<Figure>,
+    /// The problems of B that have no counterpart in A, such as `3 WAN false positives`.
+    #[serde(skip)]
+    new_problems: Vec<String>,
     /// Whether runs of either side are missing or ended early.
     #[serde(skip)]
     is_unfinished: bool,
@@ -290,7 +293,10 @@ impl Comparison {
         let named = [scorecard::figures(&[a, b]), options.figures.clone()].concat();
         sentence::select_rows(&mut rows, &named, &a.thresholds);
         let mut lost = scorecard::figures(&[a]);
-        lost.retain(|figure| figure.value(b).is_none());
+        lost.retain(|figure| {
+            let matters = scorecard::position(figure).is_some() || a.occurrences(figure.metric) > 0;
+            matters && figure.value(b).is_none()
+        });
         let ended_early = runs_b.iter().any(|run| run.ended_early());
         let judge = |condition: &Condition| condition.judge(&rows, options.margin, ended_early);
         let conditions: Vec<ConditionResult> = options.conditions.iter().map(judge).collect();
@@ -321,6 +327,7 @@ impl Comparison {
             command: options.command,
             more_seeds_command: options.more_seeds_command,
             lost,
+            new_problems: figures::new_problems(a, b),
             is_unfinished: !(a.unfinished.is_empty() && b.unfinished.is_empty()),
         };
         (comparison.tone, comparison.summary) = sentence::conclusion(&comparison);
@@ -368,12 +375,13 @@ impl FigureComparison {
     /// Returns the metric's values on both sides.
     pub fn change(&self) -> Change {
         let values = [self.a, self.b].map(|value| Some(value.unwrap_or(f64::INFINITY)));
-        Change { figure: self.spec, values, events: self.events.map(|sides| sides.map(|s| s.0)) }
+        let events = self.events.map(|sides| sides.map(|s| s.0));
+        Change { figure: self.spec, values, events, is_new_problem: false }
     }
 
     /// Returns the metric's display name for a plot.
     pub(crate) fn noun(&self) -> String {
-        with_spaces(&noun(&self.spec), &self.spec)
+        noun(&self.spec)
     }
 }
 

@@ -96,6 +96,9 @@ pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     let mut parts = Vec::new();
     parts.extend(c.lost.first().map(|lost| format!("no data for {}", scorecard::label(lost))));
     parts.extend(list(&worse, "more regression"));
+    if !c.new_problems.is_empty() {
+        parts.push(format!("only in B: {}", c.new_problems.join(", ")));
+    }
     parts.extend(list(&better, "more improvement"));
     if parts.is_empty() {
         parts.push(without_difference(c));
@@ -107,7 +110,8 @@ pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     let confirmed = |rows: &[&FigureComparison]| rows.iter().any(|row| !row.is_undecided);
     let is_large = |row: &&FigureComparison| !row.is_undecided && row.change().factor() >= LARGE;
     let only_worse = confirmed(&worse) && !confirmed(&better);
-    let tone = if !c.passed || broken.is_some() || only_worse || worse.iter().any(is_large) {
+    let has_failure = !c.passed || broken.is_some() || !c.new_problems.is_empty();
+    let tone = if has_failure || only_worse || worse.iter().any(is_large) {
         Tone::Bad
     } else if confirmed(&better) && worse.is_empty() && c.lost.is_empty() && !c.is_unfinished {
         Tone::Good

@@ -710,21 +710,6 @@ fn every_output_format_is_well_formed() {
 }
 
 #[test]
-fn reported_problems_are_compared_by_default() {
-    for (metric, aggregate) in [
-        ("direct.missed", "count"),
-        ("ring.unhealthy", "rate"),
-        ("ring.gone", "count"),
-        ("notifications.silenced", "count"),
-        ("notifications.missed", "share"),
-        ("stuck_leaving", "count"),
-    ] {
-        let figure = Figure::parse(&format!("{metric}:{aggregate}")).expect(metric);
-        assert!(figure.metric.aggregates.contains(&figure.aggregate), "{metric}");
-    }
-}
-
-#[test]
 fn one_more_seed_is_singular() {
     assert_eq!(words::more_seeds_phrase(1), "needs about 1 more seed");
 }

@@ -9,6 +9,7 @@ pub mod dissemination;
 mod evidence;
 mod figure;
 mod number;
+mod problems;
 pub mod stages;
 mod view;
 
@@ -32,6 +33,7 @@ pub use evidence::{Expectations, NO_DATA};
 pub use figure::Figure;
 pub use number::Number;
 pub(crate) use number::whole;
+pub(crate) use problems::FLAPPING_INPUTS;
 pub use view::{LocatedSample, MetricView};
 
 /// The schema that this crate writes and reads.

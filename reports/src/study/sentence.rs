@@ -55,9 +55,15 @@ pub(super) fn widest_spread(summary: &StudySummary<'_>) -> Option<Spread> {
         let mut points: Vec<usize> =
             (0..study.points.len()).filter(|p| cost(p).is_some()).collect();
         points.sort_by(|a, b| cost(a).unwrap_or(0.0).total_cmp(&cost(b).unwrap_or(0.0)));
-        let [best, .., worst] = points[..] else { return None };
-        let change = Change::new(*figure, [best, worst].map(|point| &study.points[point].report));
-        Some(Spread { column, points: [best, worst], change })
+        let (&worst, others) = points.split_last()?;
+        let change = |best| {
+            Change::new(*figure, [best, worst].map(|point: usize| &study.points[point].report))
+        };
+        // A point without data is better than one with a problem.
+        let unaffected =
+            (0..study.points.len()).find(|p| cost(p).is_none() && change(*p).is_new_problem);
+        let best = unaffected.or(others.first().copied())?;
+        Some(Spread { column, points: [best, worst], change: change(best) })
     });
     // Of equal factors, the first row wins.
     spreads.rev().max_by(|a, b| a.change.factor().total_cmp(&b.change.factor()))

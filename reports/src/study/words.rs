@@ -2,16 +2,11 @@
 
 use wavetank_sim_core::{outcome::Unit, threshold::Aggregate};
 
-use crate::{
-    answers::sentence,
-    report::Figure,
-    units,
-    vocabulary::{self, with_spaces},
-};
+use crate::{answers::sentence, report::Figure, units, vocabulary};
 
 /// Returns the metric's name for a title, such as `false positives per node-hour`.
 pub(super) fn noun(figure: &Figure) -> String {
-    let noun = with_spaces(&vocabulary::noun(figure), figure);
+    let noun = vocabulary::noun(figure);
     if figure.aggregate == Aggregate::Rate { format!("{noun} per node-hour") } else { noun }
 }
 

@@ -10,13 +10,13 @@ metrics! {
         "broadcast to 50%" "time until a broadcast reaches 50% of nodes" }
     BROADCAST_T90 "broadcast.t90" {
         Trend Nanoseconds Broadcasts Lower [] [BROADCASTS] None Diagnostic
-        "broadcast.t90" "time until a broadcast reaches 90% of nodes" }
+        "broadcast to 90%" "time until a broadcast reaches 90% of nodes" }
     BROADCAST_T99 "broadcast.t99" {
         Trend Nanoseconds Broadcasts Lower [] [BROADCASTS] None Diagnostic
-        "broadcast.t99" "time until a broadcast reaches 99% of nodes" }
+        "broadcast to 99%" "time until a broadcast reaches 99% of nodes" }
     BROADCAST_T999 "broadcast.t999" {
         Trend Nanoseconds Broadcasts Lower [] [BROADCASTS] None Diagnostic
-        "broadcast.t999" "time until a broadcast reaches 99.9% of nodes" }
+        "broadcast to 99.9%" "time until a broadcast reaches 99.9% of nodes" }
     BROADCAST_T100 "broadcast.t100" { Trend Nanoseconds Broadcasts Lower [Median] [BROADCASTS] None
         Problem(Unlisted "Broadcast" "incomplete broadcast" "never reached all nodes")
         "broadcast to all nodes" "time until a broadcast reaches all nodes" }
@@ -26,13 +26,13 @@ metrics! {
         "silence delivery to 50%" "time until a silence reaches 50% of nodes" }
     SILENCES_T90 "silences.t90" {
         Trend Nanoseconds SilenceDelivery Lower [] [SILENCES] None Diagnostic
-        "silences.t90" "time until a silence reaches 90% of nodes" }
+        "silence delivery to 90%" "time until a silence reaches 90% of nodes" }
     SILENCES_T99 "silences.t99" {
         Trend Nanoseconds SilenceDelivery Lower [] [SILENCES] None Diagnostic
-        "silences.t99" "time until a silence reaches 99% of nodes" }
+        "silence delivery to 99%" "time until a silence reaches 99% of nodes" }
     SILENCES_T999 "silences.t999" {
         Trend Nanoseconds SilenceDelivery Lower [] [SILENCES] None Diagnostic
-        "silences.t999" "time until a silence reaches 99.9% of nodes" }
+        "silence delivery to 99.9%" "time until a silence reaches 99.9% of nodes" }
     SILENCES_T100 "silences.t100" { Trend Nanoseconds SilenceDelivery Lower [Median] [SILENCES] None
         Problem(Unlisted "Silence" "incomplete silence" "never reached all nodes")
         "silence delivery to all peers" "time until a silence reaches all nodes" }
@@ -41,11 +41,11 @@ metrics! {
     RING_T50 "ring.t50" { Trend Nanoseconds RingUpdates Lower [] [RING] None Outcome
         "ring update to 50%" "time until a ring change reaches 50% of nodes" }
     RING_T90 "ring.t90" { Trend Nanoseconds RingUpdates Lower [] [RING] None Diagnostic
-        "ring.t90" "time until a ring change reaches 90% of nodes" }
+        "ring update to 90%" "time until a ring change reaches 90% of nodes" }
     RING_T99 "ring.t99" { Trend Nanoseconds RingUpdates Lower [] [RING] None Diagnostic
-        "ring.t99" "time until a ring change reaches 99% of nodes" }
+        "ring update to 99%" "time until a ring change reaches 99% of nodes" }
     RING_T999 "ring.t999" { Trend Nanoseconds RingUpdates Lower [] [RING] None Diagnostic
-        "ring.t999" "time until a ring change reaches 99.9% of nodes" }
+        "ring update to 99.9%" "time until a ring change reaches 99.9% of nodes" }
     RING_T100 "ring.t100" { Trend Nanoseconds RingUpdates Lower [Median] [RING] None
         Problem(Unlisted "Ring change" "incomplete ring change" "never reached all nodes")
         "ring update to all nodes" "time until a ring change reaches all nodes" }
@@ -56,13 +56,13 @@ metrics! {
         "DNS update to 50%" "time until a new container's endpoint reaches 50% of nodes" }
     ENDPOINTS_T90 "endpoints.t90" {
         Trend Nanoseconds NewContainers Lower [] [ENDPOINTS] None Diagnostic
-        "endpoints.t90" "time until a new container's endpoint reaches 90% of nodes" }
+        "DNS update to 90%" "time until a new container's endpoint reaches 90% of nodes" }
     ENDPOINTS_T99 "endpoints.t99" {
         Trend Nanoseconds NewContainers Lower [] [ENDPOINTS] None Diagnostic
-        "endpoints.t99" "time until a new container's endpoint reaches 99% of nodes" }
+        "DNS update to 99%" "time until a new container's endpoint reaches 99% of nodes" }
     ENDPOINTS_T999 "endpoints.t999" {
         Trend Nanoseconds NewContainers Lower [] [ENDPOINTS] None Diagnostic
-        "endpoints.t999" "time until a new container's endpoint reaches 99.9% of nodes" }
+        "DNS update to 99.9%" "time until a new container's endpoint reaches 99.9% of nodes" }
     ENDPOINTS_T100 "endpoints.t100" {
         Trend Nanoseconds NewContainers Lower [Median] [ENDPOINTS] None
         Problem(Unlisted "New container" "incomplete DNS update" "never reached all nodes")
@@ -95,14 +95,15 @@ metrics! {
         "notification time" "time from an alert group firing until its first notification is sent" }
     NOTIFICATIONS_DUPLICATES_AFTER "notifications.duplicates.after" {
         Trend Nanoseconds Duplicates Lower [] [] None Diagnostic
-        "notifications.duplicates.after" "time between a notification and its first duplicate" }
+        "duplicate delay time" "time between a notification and its first duplicate" }
 
     [Applications]
     QUEUE_BROADCAST_DEPTH "queue.broadcast.depth" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.broadcast.depth" "application broadcast queue length per node, averaged over time" }
+        "application queue depth"
+        "application broadcast queue length per node, averaged over time" }
     QUEUE_BROADCAST_DEPTH_MAX "queue.broadcast.depth.max" {
         Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.broadcast.depth.max" "peak application broadcast queue length per node" }
+        "highest application queue depth" "peak application broadcast queue length per node" }
 }
 
 counters! {
@@ -117,7 +118,8 @@ counters! {
         "missed broadcasts" "times that a running, reachable node never received a broadcast" }
     broadcast_pushpull: BROADCAST_PUSHPULL "broadcast.pushpull" {
         Counter(PerNodeHour) Count Broadcasts Lower [] [BROADCASTS] None Diagnostic
-        "broadcast.pushpull" "times that a node first received a broadcast through push/pull sync" }
+        "broadcasts delivered by push/pull"
+        "times that a node first received a broadcast through push/pull sync" }
     direct_missed: DIRECT_MISSED "direct.missed" {
         Counter(Total) Count LostMessages Lower [Count] [DIRECT] None
         Problem(PerObserver "Lost messages" "lost message"
@@ -135,7 +137,7 @@ counters! {
         "pruned broadcasts" "application broadcasts pruned because the queue exceeded its limit" }
     messages_unsent: MESSAGES_UNSENT "messages.unsent" {
         Counter(PerNodeHour) Count DroppedMessages Lower [] [] None Diagnostic
-        "messages.unsent" "direct application messages whose TCP connection failed" }
+        "unsent direct messages" "direct application messages whose TCP connection failed" }
 
     [Alertmanager]
     silences: SILENCES "silences" { Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
@@ -193,10 +195,10 @@ counters! {
         "write quorum failures"
         "periods in which a node's ring had too few healthy instances for some writes" }
     ring_dropped: RING_DROPPED "ring.dropped" {
-        Counter(PerNodeHour) Count UnhealthyInstances Lower [] [] None
+        Counter(PerNodeHour) Count UnhealthyInstances Lower [Rate] [] None
         Problem(Unlisted "Dropped packets" "dropped ring packet"
             "all of a node's writers were busy")
-        "ring.dropped" "gossip packets dropped because all of a node's writers were busy" }
+        "dropped ring packets" "gossip packets dropped because all of a node's writers were busy" }
 
     [Docker]
     endpoints_missed: ENDPOINTS_MISSED "endpoints.missed" {
@@ -206,9 +208,9 @@ counters! {
         "missed DNS updates"
         "times that a running, reachable node never learned of a container on its network" }
     endpoints_stale: ENDPOINTS_STALE "endpoints.stale" {
-        Counter(PerNodeHour) Count StaleContainers Lower [] [] Some(Container)
+        Counter(PerNodeHour) Count StaleContainers Lower [Rate] [] Some(Container)
         Problem(PerObserver "Stale DNS" "stale DNS record" "container gone or unreachable")
-        "endpoints.stale" "times that a node's DNS returned a stopped or unreachable container" }
+        "stale DNS records" "times that a node's DNS returned a stopped or unreachable container" }
     endpoints_lost: ENDPOINTS_LOST "endpoints.lost" {
         Counter(PerNodeHour) Count LostContainers Lower [Rate] [ENDPOINTS] None
         Problem(PerObserver "Missing from DNS" "missing DNS record" "running container")
@@ -216,7 +218,7 @@ counters! {
         "times that a node's DNS stopped returning a running container" }
     bulk_sync_bytes: BULK_SYNC_BYTES "bulk_sync.bytes" {
         Counter(PerNodeHour) Bytes Network Lower [] [] None Diagnostic
-        "bulk_sync.bytes" "bytes sent in NetworkDB bulk syncs" }
+        "bulk sync bytes" "bytes sent in NetworkDB bulk syncs" }
 }
 
 /// The counter and the duration of stale containers, and then those of lost containers.

@@ -18,9 +18,9 @@ metrics! {
     CLIENTS_DETECTION "clients.detection" { Trend Nanoseconds ClientDetection Lower [Median] [] None
         Problem(Unlisted "Client detection" "undetected client" "never marked down")
         "client detection time" "time from stopping a Nomad client until it is marked down" }
-    WAN_DETECTION "wan.detection" { Trend Nanoseconds WanDetection Lower [] [] None
+    WAN_DETECTION "wan.detection" { Trend Nanoseconds WanDetection Lower [Median] [] None
         Problem(Unlisted "WAN detection" "undetected WAN crash" "never detected in the WAN pool")
-        "wan.detection"
+        "WAN failure detection"
         "time from a server's crash until all servers in the WAN pool mark it dead" }
     WRITES_UNAVAILABLE "writes.unavailable" { Gauge Share Writes Lower [Mean] [WRITES] None Outcome
         "write unavailability" "fraction of the time in which a client could not write" }
@@ -31,11 +31,11 @@ metrics! {
         "failure tolerance"
         "number of voters that could fail without losing the quorum, over time" }
     WAN_BANDWIDTH "wan.bandwidth" { Gauge BytesPerSecond Bandwidth Lower [] [] None Diagnostic
-        "wan.bandwidth" "payload bytes sent per server per second in the WAN pool" }
+        "WAN bandwidth" "payload bytes sent per server per second in the WAN pool" }
     WAN_FALSE_POSITIVES "wan.false_positives" {
-        Counter(PerNodeHour) Count WanFalsePositives Lower [] [] None
+        Counter(Total) Count WanFalsePositives Lower [Count] [] None
         Problem(Unlisted "WAN false positives" "WAN false positive" "running servers")
-        "wan.false_positives" "running, reachable servers that were declared dead in the WAN pool" }
+        "WAN false positives" "running, reachable servers that were declared dead in the WAN pool" }
 }
 
 counters! {
@@ -44,7 +44,7 @@ counters! {
 
     [Servers]
     writes: WRITES "writes" { Counter(PerNodeHour) Count Activity Higher [] [] None Diagnostic
-        "writes" "client writes that succeeded" }
+        "successful writes" "client writes that succeeded" }
     writes_failed: WRITES_FAILED "writes.failed" {
         Counter(ShareOf(WRITES WRITES_FAILED)) Count Writes Lower [Share] [WRITES] None
         Problem(Unlisted "Write availability" "failed write" "a write returned an error")
@@ -54,19 +54,19 @@ counters! {
         "elections" "elections that were won" }
     terms: LEADER_TERMS "leader.terms" {
         Counter(PerNodeHour) Count Leadership Lower [] [] None Diagnostic
-        "leader.terms" "increase of the highest Raft term" }
+        "Raft terms" "increase of the highest Raft term" }
     violations: RAFT_VIOLATIONS "raft.violations" {
-        Counter(PerNodeHour) Count RaftSafety Lower [Count] [] None
+        Counter(Total) Count RaftSafety Lower [Count] [] None
         Problem(Unlisted "Raft violations" "Raft safety violation"
             "committed writes were lost, or two leaders")
         "Raft safety violations"
         "violations of Raft's safety properties, such as lost committed writes" }
     snapshots: RAFT_SNAPSHOTS "raft.snapshots" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "raft.snapshots"
+        "restored snapshots"
         "snapshots that followers restored because the leader had compacted its log" }
     clients_down: CLIENTS_DOWN "clients.down" {
-        Counter(PerNodeHour) Count DownClients Lower [Count] [] None
+        Counter(Total) Count DownClients Lower [Count] [] None
         Problem(Unlisted "Clients marked down" "down client" "running Nomad clients")
         "running clients marked down" "running Nomad clients that were marked down" }
 }
@@ -96,13 +96,15 @@ metrics! {
         Problem(Unlisted "Missing from DNS" "lasting DNS omission"
             "ended with a healthy instance missing")
         "DNS missing time" "longest time in a run for which DNS omits a healthy instance" }
-    DNS_RECOVERY_TIME "dns.recovery_time" { Trend Nanoseconds MissingInstances Lower [] [] None
+    DNS_RECOVERY_TIME "dns.recovery_time" {
+        Trend Nanoseconds MissingInstances Lower [Median] [] None
         Problem(Unlisted "Return to DNS" "missed DNS return" "never returned to DNS")
         "DNS return time" "time from an instance's recovery until it stays in DNS" }
     DNS_QUERY_TIME "dns.query_time" {
         Trend Nanoseconds SlowDnsQueries Lower [] [DNS_QUERIES] None Outcome
         "longest DNS query time" "longest DNS query in a run" }
-    CATALOG_REMOVAL_TIME "catalog.removal_time" { Trend Nanoseconds Deregistration Lower [] [] None
+    CATALOG_REMOVAL_TIME "catalog.removal_time" {
+        Trend Nanoseconds Deregistration Lower [Median] [] None
         Problem(Unlisted "Deregistration" "missed deregistration" "never left the catalog")
         "deregistration time" "time from an instance's failure until it is deregistered" }
 
@@ -128,7 +130,7 @@ counters! {
     [Dns]
     answered: DNS_QUERIES "dns.queries" {
         Counter(PerNodeHour) Count Activity Higher [] [] None Diagnostic
-        "dns.queries" "DNS queries that were answered" }
+        "answered DNS queries" "DNS queries that were answered" }
     failed: DNS_FAILED "dns.failed" {
         Counter(ShareOf(DNS_QUERIES DNS_FAILED)) Count FailedDnsQueries Lower [Share] [DNS_QUERIES]
         None
@@ -153,7 +155,7 @@ counters! {
     [Locks]
     acquired: LOCKS_ACQUIRED "locks.acquired" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "locks.acquired" "acquisitions of locks" }
+        "lock acquisitions" "acquisitions of locks" }
     lost: LOCKS_LOST "locks.lost" { Counter(Total) Count LostLocks Lower [Count] [] Some(Lock)
         Problem(Unlisted "Locks lost" "lost lock" "by a healthy holder")
         "lost locks" "locks that a healthy holder lost" }

@@ -43,21 +43,21 @@ metrics! {
         "refutation time"
         "time from a node learning that it is suspected until its refutation reaches all nodes" }
     LEAVE_TIME "leave.time" { Trend Nanoseconds Activity Lower [] [] None Diagnostic
-        "leave.time" "duration of the call to leave the cluster" }
+        "leave time" "duration of the call to leave the cluster" }
     BANDWIDTH_NODE "bandwidth.node" { Gauge BytesPerSecond Bandwidth Lower [Mean] [] None Outcome
         "bandwidth" "payload bytes sent per node per second" }
     BANDWIDTH_NODE_PROBE "bandwidth.node.probe" {
         Gauge BytesPerSecond Bandwidth Lower [] [] None Diagnostic
-        "bandwidth.node.probe" "bandwidth used by pings, acks, indirect pings and nacks" }
+        "probe bandwidth" "bandwidth used by pings, acks, indirect pings and nacks" }
     BANDWIDTH_NODE_GOSSIP "bandwidth.node.gossip" {
         Gauge BytesPerSecond Bandwidth Lower [] [] None Diagnostic
-        "bandwidth.node.gossip" "bandwidth used by gossip" }
+        "gossip bandwidth" "bandwidth used by gossip" }
     BANDWIDTH_NODE_PUSHPULL "bandwidth.node.pushpull" {
         Gauge BytesPerSecond Bandwidth Lower [] [] None Diagnostic
-        "bandwidth.node.pushpull" "bandwidth used by push/pull syncs" }
+        "push/pull bandwidth" "bandwidth used by push/pull syncs" }
     BANDWIDTH_NODE_STREAM_PING "bandwidth.node.stream_ping" {
         Gauge BytesPerSecond Bandwidth Lower [] [] None Diagnostic
-        "bandwidth.node.stream_ping" "bandwidth used by TCP fallback pings" }
+        "TCP fallback ping bandwidth" "bandwidth used by TCP fallback pings" }
     BANDWIDTH_ZONE "bandwidth.zone" { Gauge BytesPerSecond ZoneBandwidth Lower [] [] None Outcome
         "cross-zone bandwidth" "payload bytes sent to other zones per node per second" }
     PACKETS_NODE "packets.node" { Gauge PacketsPerSecond Bandwidth Lower [Mean] [] None Outcome
@@ -67,7 +67,7 @@ metrics! {
     QUEUE_DEPTH "queue.depth" { Gauge Count Queues Lower [] [] None Diagnostic
         "queue depth" "broadcast queue length per node, averaged over time" }
     QUEUE_DEPTH_MAX "queue.depth.max" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.depth.max" "peak broadcast queue length per node" }
+        "highest queue depth" "peak broadcast queue length per node" }
 }
 
 counters! {
@@ -92,7 +92,7 @@ counters! {
         "false positives between healthy nodes"
         "false-positive records where both the node and the observer were healthy" }
     stale_deaths: STALE_DEATHS "stale_deaths.records" {
-        Counter(PerNodeHour) Count PostPartition Lower [] [] None
+        Counter(PerNodeHour) Count PostPartition Lower [Rate] [] None
         Problem(PerObserver "Post-partition" "post-partition false positive"
             "false positives after a partition or restart")
         "post-partition false positives"
@@ -117,7 +117,7 @@ counters! {
         "refutations"
         "times that a node raised its incarnation number to refute a suspect or dead message" }
     resurrections: RESURRECTIONS "resurrections" {
-        Counter(PerNodeHour) Count Flapping Lower [] [] None
+        Counter(PerNodeHour) Count Flapping Lower [Rate] [] None
         Problem(Unlisted "Flapping" "flap" "a node was marked dead, then alive again")
         "resurrections"
         "times that a dead or left member was marked alive again without a restart" }
@@ -129,7 +129,7 @@ counters! {
         "times that a running, reachable node never learned of a membership change" }
     via_pushpull: VIA_PUSHPULL "via_pushpull" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "via_pushpull" "member state changes learned through push/pull sync" }
+        "changes learned by push/pull" "member state changes learned through push/pull sync" }
     left_as_failed: LEFT_AS_FAILED "left_as_failed" {
         Counter(Total) Count MissedLeaves Lower [Count] [] Some(Leave)
         Problem(PerIncident "Missed leaves" "missed leave"
@@ -142,19 +142,19 @@ counters! {
         "name conflicts" "alive messages rejected because the name is in use at another address" }
     probes_sent: PROBES_SENT "probes.sent" {
         Counter(PerNodeHour) Count Probes Lower [] [] None Diagnostic
-        "probes.sent" "probes started" }
+        "probes" "probes started" }
     direct_timeouts: PROBES_DIRECT_TIMEOUTS "probes.direct_timeouts" {
         Counter(PerNodeHour) Count Probes Lower [] [] None Diagnostic
-        "probes.direct_timeouts" "probes whose direct ping timed out" }
+        "direct ping timeouts" "probes whose direct ping timed out" }
     probes_failed: PROBES_FAILED "probes.failed" {
         Counter(PerNodeHour) Count Probes Lower [] [] None Diagnostic
-        "probes.failed" "probes that ended in a suspicion" }
+        "failed probes" "probes that ended in a suspicion" }
     saved_by_tcp: PROBES_SAVED_BY_TCP "probes.saved_by_tcp" {
         Counter(PerNodeHour) Count Probes Lower [] [] None Diagnostic
-        "probes.saved_by_tcp" "probes that succeeded only through the TCP fallback ping" }
+        "probes saved by TCP" "probes that succeeded only through the TCP fallback ping" }
     suspicion_timeouts: SUSPICION_TIMEOUTS "suspicion_timeouts" {
         Counter(PerNodeHour) Count Suspicions Lower [] [] None Diagnostic
-        "suspicion_timeouts" "suspicion timers that expired and marked a member dead" }
+        "suspicion timeouts" "suspicion timers that expired and marked a member dead" }
     queue_dropped: QUEUE_DROPPED "queue.dropped" {
         Counter(PerNodeHour) Count DroppedMessages Lower [Rate] [] None
         Problem(Unlisted "Dropped gossip" "dropped gossip message"
@@ -162,50 +162,52 @@ counters! {
         "dropped messages" "messages dropped because the handoff queue was full" }
     queue_replaced: QUEUE_REPLACED "queue.replaced" {
         Counter(PerNodeHour) Count DroppedMessages Lower [] [] None Diagnostic
-        "queue.replaced"
+        "replaced broadcasts"
         "broadcasts silently replaced because of an ID collision bug in memberlist's queue" }
     packets_sent: PACKETS_SENT "packets.sent" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
-        "packets.sent" "UDP packets sent" }
+        "packets sent" "UDP packets sent" }
     packets_lost: PACKETS_LOST "packets.lost" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
-        "packets.lost" "UDP packets dropped by packet loss, corruption or a full link queue" }
+        "lost packets" "UDP packets dropped by packet loss, corruption or a full link queue" }
     packets_cut: PACKETS_CUT "packets.cut" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
-        "packets.cut" "UDP packets dropped by a partition or a block" }
+        "blocked packets" "UDP packets dropped by a partition or a block" }
     packets_unheard: PACKETS_UNHEARD "packets.unheard" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
-        "packets.unheard" "UDP packets sent to an address where no process was listening" }
+        "packets without a listener"
+        "UDP packets sent to an address where no process was listening" }
     bytes_sent: BYTES_SENT "bytes.sent" {
         Counter(PerNodeHour) Bytes Network Lower [] [] None Diagnostic
-        "bytes.sent" "UDP payload bytes sent" }
+        "UDP bytes sent" "UDP payload bytes sent" }
     stream_bytes_sent: STREAM_BYTES_SENT "stream.bytes.sent" {
         Counter(PerNodeHour) Bytes Network Lower [] [] None Diagnostic
-        "stream.bytes.sent" "TCP payload bytes sent" }
+        "TCP bytes sent" "TCP payload bytes sent" }
     streams_failed: STREAMS_FAILED "streams.failed" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
-        "streams.failed" "push/pull syncs and joins that failed" }
+        "failed push/pull syncs" "push/pull syncs and joins that failed" }
     msg_alive: MEMBERLIST_MSG_ALIVE "memberlist.msg.alive" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "memberlist.msg.alive" "alive messages that changed the receiver's view" }
+        "alive messages" "alive messages that changed the receiver's view" }
     msg_suspect: MEMBERLIST_MSG_SUSPECT "memberlist.msg.suspect" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "memberlist.msg.suspect" "suspect messages that changed the receiver's view" }
+        "suspect messages" "suspect messages that changed the receiver's view" }
     msg_dead: MEMBERLIST_MSG_DEAD "memberlist.msg.dead" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "memberlist.msg.dead" "dead messages that changed the receiver's view" }
+        "dead messages" "dead messages that changed the receiver's view" }
     tcp_connect: MEMBERLIST_TCP_CONNECT "memberlist.tcp.connect" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
-        "memberlist.tcp.connect" "TCP connections opened for push/pull syncs" }
+        "opened TCP connections" "TCP connections opened for push/pull syncs" }
     tcp_accept: MEMBERLIST_TCP_ACCEPT "memberlist.tcp.accept" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
-        "memberlist.tcp.accept" "TCP connections accepted" }
+        "accepted TCP connections" "TCP connections accepted" }
     degraded_probe: MEMBERLIST_DEGRADED_PROBE "memberlist.degraded.probe" {
         Counter(PerNodeHour) Count Probes Lower [] [] None Diagnostic
-        "memberlist.degraded.probe" "probes started with a health score above 0" }
+        "degraded probes" "probes started with a health score above 0" }
     degraded_timeout: MEMBERLIST_DEGRADED_TIMEOUT "memberlist.degraded.timeout" {
         Counter(PerNodeHour) Count Suspicions Lower [] [] None Diagnostic
-        "memberlist.degraded.timeout" "suspicion timers that expired without enough confirmations" }
+        "unconfirmed suspicion timeouts"
+        "suspicion timers that expired without enough confirmations" }
 }
 
 counters! {
@@ -215,13 +217,13 @@ counters! {
     [Joins]
     failed: JOINS_FAILED "joins.failed" {
         Counter(PerNodeHour) Count Joins Lower [] [] None Diagnostic
-        "joins.failed" "attempts of `retry_join` that reached no node" }
-    abandoned: JOINS_ABANDONED "joins.abandoned" { Counter(PerNodeHour) Count Joins Lower [] [] None
+        "failed join attempts" "attempts of `retry_join` that reached no node" }
+    abandoned: JOINS_ABANDONED "joins.abandoned" { Counter(Total) Count Joins Lower [Count] [] None
         Problem(Unlisted "Failed joins" "abandoned join" "an agent gave up")
-        "joins.abandoned" "processes that exited because `retry_join` used up its attempts" }
-    refused: MERGES_REFUSED "merges.refused" { Counter(PerNodeHour) Count Joins Lower [] [] None
+        "abandoned joins" "processes that exited because `retry_join` used up its attempts" }
+    refused: MERGES_REFUSED "merges.refused" { Counter(Total) Count Joins Lower [Count] [] None
         Problem(Unlisted "Refused merges" "refused merge" "foreign datacenter or duplicate node ID")
-        "merges.refused" "member lists refused for a foreign datacenter or a duplicate node ID" }
+        "refused merges" "member lists refused for a foreign datacenter or a duplicate node ID" }
 }
 
 metrics! {
@@ -229,14 +231,14 @@ metrics! {
     REAL_AGENTS;
 
     [RealAgents]
-    REAL_REFUTATION "real.refutation" { Trend Nanoseconds RealAgents Lower [] [] None
+    REAL_REFUTATION "real.refutation" { Trend Nanoseconds RealAgents Lower [Median] [] None
         Problem(Unlisted "Agent refutation" "unrefuted suspicion" "never refuted")
         "real agent refutation time"
         "time from the first suspicion of a real agent until a node accepts its refutation" }
     REAL_SUSPICIONS "real.suspicions" {
         Counter(PerNodeHour) Count RealAgents Lower [] [] Some(RealAgent) Diagnostic
         "real agent suspicions" "times that a real agent was suspected" }
-    REAL_DEATHS "real.deaths" { Counter(PerNodeHour) Count RealAgents Lower [] [] Some(RealAgent)
+    REAL_DEATHS "real.deaths" { Counter(Total) Count RealAgents Lower [Count] [] Some(RealAgent)
         Problem(Unlisted "Agent suspicions" "real agent failure" "declared dead")
         "real agent failures" "times that a real agent was declared dead" }
     REAL_BANDWIDTH_SENT "real.bandwidth.sent" {
@@ -245,7 +247,7 @@ metrics! {
     REAL_BANDWIDTH_RECEIVED "real.bandwidth.received" {
         Gauge BytesPerSecond RealAgents Lower [] [] None Diagnostic
         "real agent inbound bandwidth" "payload bytes received per real agent per second" }
-    REAL_LAG "real.lag" { Gauge Nanoseconds RealAgents Lower [] [] None
+    REAL_LAG "real.lag" { Gauge Nanoseconds RealAgents Lower [Max] [] None
         Problem(Unlisted "Simulation lag" "the simulation fell behind the clock"
             "the results are unreliable")
         "simulation lag" "how far the simulation was behind the clock" }

@@ -133,7 +133,8 @@ pub enum Better {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricRole {
     /// A result that can go wrong: a counter that should be zero, a time that should end, or a
-    /// level that has a limit. Only these metrics can be problems in a run's summary.
+    /// level that has a limit. Only these metrics can be problems in a run's summary, and every
+    /// comparison, sweep and search considers them.
     Problem(Problem),
     /// A result in its own right. A comparison names it if it changes.
     Outcome,

@@ -17,14 +17,14 @@ metrics! {
         Problem(Unlisted "User event" "incomplete user event" "never reached all nodes")
         "event delivery to all nodes" "time until a user event reaches all nodes" }
     QUERY_T50 "query.t50" { Trend Nanoseconds QueryDelivery Lower [] [QUERIES] None Diagnostic
-        "query.t50" "time until a query reaches 50% of nodes" }
+        "query delivery to 50%" "time until a query reaches 50% of nodes" }
     QUERY_T90 "query.t90" { Trend Nanoseconds QueryDelivery Lower [] [QUERIES] None Diagnostic
-        "query.t90" "time until a query reaches 90% of nodes" }
+        "query delivery to 90%" "time until a query reaches 90% of nodes" }
     QUERY_T99 "query.t99" { Trend Nanoseconds QueryDelivery Lower [Median] [QUERIES] None Outcome
         "query delivery to 99%" "time until a query reaches 99% of nodes" }
     QUERY_T999 "query.t999" { Trend Nanoseconds QueryDelivery Lower [] [QUERIES] None Diagnostic
-        "query.t999" "time until a query reaches 99.9% of nodes" }
-    QUERY_T100 "query.t100" { Trend Nanoseconds QueryDelivery Lower [] [QUERIES] None
+        "query delivery to 99.9%" "time until a query reaches 99.9% of nodes" }
+    QUERY_T100 "query.t100" { Trend Nanoseconds QueryDelivery Lower [Median] [QUERIES] None
         Problem(Unlisted "Query" "incomplete query" "never reached all nodes")
         "query delivery to all nodes" "time until a query reaches all nodes" }
     QUERY_ACK_TIME "query.ack.time" { Trend Nanoseconds QueryReplies Lower [P99] [ACKS] None Outcome
@@ -37,25 +37,25 @@ metrics! {
         "reconnect time"
         "time from a failed member becoming reachable until the first Serf node sees it as alive" }
     QUEUE_INTENT_DEPTH "queue.intent.depth" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.intent.depth" "Serf intent queue length per node, averaged over time" }
+        "intent queue depth" "Serf intent queue length per node, averaged over time" }
     QUEUE_INTENT_DEPTH_MAX "queue.intent.depth.max" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.intent.depth.max" "peak Serf intent queue length per node" }
+        "highest intent queue depth" "peak Serf intent queue length per node" }
     QUEUE_EVENT_DEPTH "queue.event.depth" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.event.depth" "Serf event queue length per node, averaged over time" }
+        "event queue depth" "Serf event queue length per node, averaged over time" }
     QUEUE_EVENT_DEPTH_MAX "queue.event.depth.max" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.event.depth.max" "peak Serf event queue length per node" }
+        "highest event queue depth" "peak Serf event queue length per node" }
     QUEUE_QUERY_DEPTH "queue.query.depth" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.query.depth" "Serf query queue length per node, averaged over time" }
+        "query queue depth" "Serf query queue length per node, averaged over time" }
     QUEUE_QUERY_DEPTH_MAX "queue.query.depth.max" { Gauge Count Queues Lower [] [] None Diagnostic
-        "queue.query.depth.max" "peak Serf query queue length per node" }
+        "highest query queue depth" "peak Serf query queue length per node" }
     CLOCK_MEMBER_SKEW "clock.member.skew" { Gauge Count Clocks Lower [] [] None Diagnostic
-        "clock.member.skew"
+        "member clock skew"
         "difference between the highest and lowest member Lamport clock among running nodes" }
     CLOCK_EVENT_SKEW "clock.event.skew" { Gauge Count Clocks Lower [] [] None Diagnostic
-        "clock.event.skew"
+        "event clock skew"
         "difference between the highest and lowest event Lamport clock among running nodes" }
     CLOCK_QUERY_SKEW "clock.query.skew" { Gauge Count Clocks Lower [] [] None Diagnostic
-        "clock.query.skew"
+        "query clock skew"
         "difference between the highest and lowest query Lamport clock among running nodes" }
     COORDINATE_ERROR "coordinate.error" { Gauge Share Coordinates Lower [] [] None Diagnostic
         "coordinate error"
@@ -74,7 +74,8 @@ counters! {
         "missed events" "times that a running, reachable node never received a user event" }
     event_pushpull: EVENT_PUSHPULL "event.pushpull" {
         Counter(PerNodeHour) Count EventDelivery Lower [] [EVENTS] None Diagnostic
-        "event.pushpull" "times that a node first received a user event through push/pull sync" }
+        "events delivered by push/pull"
+        "times that a node first received a user event through push/pull sync" }
     query_missed: QUERY_MISSED "query.missed" {
         Counter(PerNodeHour) Count MissedQueries Lower [Rate] [QUERIES] None
         Problem(PerObserver "Missed queries" "missed query"
@@ -84,27 +85,27 @@ counters! {
         Counter(PerNodeHour) Count QueryReplies Higher [Rate] [ACKS] None Outcome
         "on-time query acks" "query acks received within the timeout" }
     query_acks_late: QUERY_ACKS_LATE "query.acks.late" {
-        Counter(PerNodeHour) Count QueryReplies Lower [] [ACKS] None
+        Counter(PerNodeHour) Count QueryReplies Lower [Rate] [ACKS] None
         Problem(Unlisted "Query acks" "late or missing ack" "arrived after the timeout")
-        "query.acks.late" "query acks received after the timeout" }
+        "late query acks" "query acks received after the timeout" }
     query_acks_missing: QUERY_ACKS_MISSING "query.acks.missing" {
-        Counter(PerNodeHour) Count QueryReplies Lower [] [ACKS] None
+        Counter(PerNodeHour) Count QueryReplies Lower [Rate] [ACKS] None
         Problem(Unlisted "Query acks" "late or missing ack" "never arrived")
-        "query.acks.missing" "expected query acks that never arrived" }
+        "missing query acks" "expected query acks that never arrived" }
     query_responses: QUERY_RESPONSES "query.responses" {
         Counter(PerNodeHour) Count QueryReplies Higher [Rate] [QUERIES] None Outcome
         "on-time query responses" "query responses received within the timeout" }
     query_responses_late: QUERY_RESPONSES_LATE "query.responses.late" {
-        Counter(PerNodeHour) Count QueryReplies Lower [] [RESPONSES] None
+        Counter(PerNodeHour) Count QueryReplies Lower [Rate] [RESPONSES] None
         Problem(Unlisted "Query responses" "late or missing response" "arrived after the timeout")
-        "query.responses.late" "query responses received after the timeout" }
+        "late query responses" "query responses received after the timeout" }
     query_responses_missing: QUERY_RESPONSES_MISSING "query.responses.missing" {
-        Counter(PerNodeHour) Count QueryReplies Lower [] [RESPONSES] None
+        Counter(PerNodeHour) Count QueryReplies Lower [Rate] [RESPONSES] None
         Problem(Unlisted "Query responses" "late or missing response" "never arrived")
-        "query.responses.missing" "query responses that were sent but never arrived" }
+        "missing query responses" "query responses that were sent but never arrived" }
     query_duplicates: QUERY_DUPLICATES "query.duplicates" {
         Counter(PerNodeHour) Count QueryReplies Lower [] [ACKS RESPONSES] None Diagnostic
-        "query.duplicates" "duplicate query acks and responses received" }
+        "duplicate query replies" "duplicate query acks and responses received" }
     member_flap: MEMBER_FLAP "member.flap" {
         Counter(PerNodeHour) Count Flapping Lower [Rate] [] None Diagnostic
         "member flaps"
@@ -115,60 +116,60 @@ counters! {
             "a running node was still marked leaving at the end")
         "stuck leaves" "running members wrongly listed as leaving at the end of the run" }
     queue_pruned: QUEUE_PRUNED "queue.pruned" {
-        Counter(PerNodeHour) Count DroppedMessages Lower [] [] None
+        Counter(PerNodeHour) Count DroppedMessages Lower [Rate] [] None
         Problem(Unlisted "Pruned messages" "pruned Serf message" "a Serf queue exceeded its limit")
-        "queue.pruned" "Serf messages pruned because a queue exceeded its limit" }
+        "pruned Serf messages" "Serf messages pruned because a queue exceeded its limit" }
     keys_failed: KEYS_FAILED "keys.failed" {
-        Counter(Total) Count Keys Lower [] [] Some(KeyOperation)
+        Counter(Total) Count Keys Lower [Count] [] Some(KeyOperation)
         Problem(Unlisted "Key operations" "failed key operation" "failed on at least one node")
-        "keys.failed" "key operations that had not succeeded on all members by the end of the run" }
+        "failed key operations"
+        "key operations that had not succeeded on all members by the end of the run" }
     serf_member_join: SERF_MEMBER_JOIN "serf.member.join" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.member.join" "member-join events on all Serf nodes" }
+        "member-join events" "member-join events on all Serf nodes" }
     serf_member_left: SERF_MEMBER_LEFT "serf.member.left" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.member.left" "member-leave events on all Serf nodes, excluding forced leaves" }
+        "member-leave events" "member-leave events on all Serf nodes, excluding forced leaves" }
     serf_member_failed: SERF_MEMBER_FAILED "serf.member.failed" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.member.failed" "member-failed events on all Serf nodes" }
+        "member-failed events" "member-failed events on all Serf nodes" }
     serf_member_update: SERF_MEMBER_UPDATE "serf.member.update" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.member.update" "member-update events on all Serf nodes" }
+        "member-update events" "member-update events on all Serf nodes" }
     serf_member_reap: SERF_MEMBER_REAP "serf.member.reap" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.member.reap" "member-reap events on all Serf nodes" }
+        "member-reap events" "member-reap events on all Serf nodes" }
     serf_member_flap: SERF_MEMBER_FLAP "serf.member.flap" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.member.flap"
+        "observed flaps"
         "times that a Serf node saw a failed member rejoin within the flap timeout" }
     serf_events: SERF_EVENTS "serf.events" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.events" "user events received on all Serf nodes, excluding duplicates" }
+        "received user events" "user events received on all Serf nodes, excluding duplicates" }
     serf_queries: SERF_QUERIES "serf.queries" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.queries" "queries received on all Serf nodes, excluding duplicates" }
+        "received queries" "queries received on all Serf nodes, excluding duplicates" }
     serf_query_acks: SERF_QUERY_ACKS "serf.query_acks" {
         Counter(PerNodeHour) Count Activity Higher [] [] None Diagnostic
-        "serf.query_acks"
+        "received acks"
         "unique acks received within the timeout, including those of internal queries" }
     serf_query_responses: SERF_QUERY_RESPONSES "serf.query_responses" {
         Counter(PerNodeHour) Count Activity Higher [] [] None Diagnostic
-        "serf.query_responses"
+        "received responses"
         "unique responses received within the timeout, including those of internal queries" }
     serf_query_duplicate_acks: SERF_QUERY_DUPLICATE_ACKS "serf.query_duplicate_acks" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.query_duplicate_acks" "duplicate acks, including those of internal queries" }
+        "duplicate acks" "duplicate acks, including those of internal queries" }
     serf_query_duplicate_responses: SERF_QUERY_DUPLICATE_RESPONSES "serf.query_duplicate_responses" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.query_duplicate_responses"
-        "duplicate responses, including those of internal queries" }
+        "duplicate responses" "duplicate responses, including those of internal queries" }
     serf_handler_member: SERF_HANDLER_MEMBER "serf.handler.member" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.handler.member" "members in the member events passed to event handlers" }
+        "handled member events" "members in the member events passed to event handlers" }
     serf_handler_user: SERF_HANDLER_USER "serf.handler.user" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.handler.user" "user events passed to event handlers" }
+        "handled user events" "user events passed to event handlers" }
     serf_handler_query: SERF_HANDLER_QUERY "serf.handler.query" {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
-        "serf.handler.query" "queries passed to event handlers" }
+        "handled queries" "queries passed to event handlers" }
 }

@@ -438,7 +438,11 @@ impl<'a> Search<'a> {
             let aggregate = Aggregate::Percentile(Percent::thousandths(99_500));
             [Some(figure), is_tail.then_some(Figure { aggregate, ..figure })]
         };
-        let figures = scorecard::all().filter(is_guarded).flat_map(with_margin).flatten();
+        // Only the main rows must keep their data. The others may vanish along with their problem.
+        let mut problems = scorecard::figures(&[&a, &b]);
+        problems.retain(|f| scorecard::position(f).is_none() && f.value(&b).is_some());
+        let figures =
+            scorecard::all().chain(problems).filter(is_guarded).flat_map(with_margin).flatten();
         let mut changes: Vec<Change> =
             figures.map(|figure| Change::new(figure, [&a, &b])).collect();
         changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));

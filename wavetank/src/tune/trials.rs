@@ -108,7 +108,7 @@ impl<'a> Trials<'a> {
             )
         };
         let positions: Vec<usize> = knobs.iter_mut().map(include).collect();
-        let figures = scorecard::all().chain(request.goals.iter().copied()).map(|f| f.metric);
+        let figures = scorecard::inputs().chain(request.goals.iter().map(|goal| goal.metric));
         let needed = figures.chain(checked.thresholds.iter().map(|threshold| threshold.metric));
         let with_parts = |metric: &'static Metric| {
             metric.whole().into_iter().flatten().map(|part| part.name).chain([metric.name])

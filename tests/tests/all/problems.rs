@@ -1,0 +1,187 @@
+//! Every metric whose role is `Problem` is listed by a run, and a regression in it is reported by a
+//! comparison and a sweep.
+
+use wavetank::{
+    Scenario,
+    compare::{CompareOptions, Comparison},
+    reports::{
+        Report, ScenarioInfo, answers, scorecard,
+        study::{Study, StudyPoint},
+        terminal::Tone,
+    },
+};
+use wavetank_sim_core::{
+    expectation::Tally,
+    metrics::{self, METRICS, Metric, Precondition},
+    outcome::{Counter, Gauge, MetricKind, Outcome, RealAgent, RealSuspicion, Sample},
+};
+
+const SECOND: u64 = 1_000_000_000;
+
+fn problems() -> impl Iterator<Item = &'static Metric> {
+    METRICS.iter().copied().filter(|metric| metric.is_problem())
+}
+
+/// The state of the metric that a test is about.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum State {
+    Absent,
+    Good,
+    /// A few events, a single missing sample per run, or a high level.
+    Bad,
+}
+
+/// Returns a report with all counters and gauges, and with the trends of the topic of `subject`.
+/// No other metric has a problem.
+fn report(subject: &Metric, state: State) -> Report {
+    let is_present = |metric: &&&Metric| {
+        (**metric != subject || state != State::Absent)
+            && (metric.kind != MetricKind::Trend || metric.topic == subject.topic)
+    };
+    let run = |seed: u64| {
+        let suspicion = RealSuspicion { suspected_ns: 0, dead_ns: None, refuted_ns: Some(1) };
+        let agent = RealAgent { suspicions: vec![suspicion], ..RealAgent::default() };
+        let mut run = Outcome {
+            seed,
+            digest: format!("{seed} {state:?}"),
+            exposure: u128::from(3600 * SECOND),
+            real_agents: Some(vec![agent]),
+            ..Outcome::default()
+        };
+        run.add_precondition(Precondition::SeparateClusters, true);
+        for &metric in METRICS.iter().filter(is_present) {
+            let is_bad = metric == subject && state == State::Bad;
+            metric.precondition.inspect(|&needed| run.add_precondition(needed, true));
+            for family in metric.families {
+                run.add_expectations(family, Tally { expected: 1, met: 1, ..Tally::default() });
+            }
+            match metric.kind {
+                MetricKind::Counter => {
+                    let count = match metric {
+                        _ if is_bad => 5 + seed % 2,
+                        _ if metric.is_problem() || metric == &metrics::FALSE_POSITIVES_RECORDS => {
+                            0
+                        }
+                        _ => 100,
+                    };
+                    run.counters.push(Counter { metric, count });
+                }
+                MetricKind::Gauge => {
+                    let mut gauge = Gauge::new(metric);
+                    gauge.add(if is_bad { (SECOND + seed) as f64 } else { 0.5 });
+                    run.gauges.push(gauge);
+                }
+                MetricKind::Trend => {
+                    let values = [Some(SECOND), Some(SECOND), (!is_bad).then_some(SECOND)];
+                    run.samples.extend(values.map(|value| {
+                        let (occurrence, subject, observer) = Default::default();
+                        Sample { metric, occurrence, subject, observer, time: 0, value }
+                    }));
+                }
+            }
+        }
+        run
+    };
+    Report::new(ScenarioInfo::default(), (1..=12).map(run).collect(), &[])
+}
+
+fn compare(a: &Report, b: &Report) -> Comparison {
+    Comparison::new(a, b, CompareOptions::default())
+}
+
+/// Returns the conclusion of a sweep over two reports.
+fn sweep(reports: [&Report; 2]) -> String {
+    let point = |(report, value): (&Report, &str)| StudyPoint {
+        values: vec![value.to_owned()],
+        report: report.clone(),
+        passed: None,
+    };
+    let points = reports.into_iter().zip(["a", "b"]).map(point).collect();
+    let figures = scorecard::figures(&reports);
+    let study = Study { title: String::new(), keys: vec!["k".to_owned()], figures, points };
+    let text = study.text(&wavetank::RenderOptions { width: 400, ..Default::default() });
+    text.lines().last().unwrap().to_owned()
+}
+
+#[test]
+fn a_regression_in_any_problem_metric_is_reported() {
+    for metric in problems() {
+        let (good, bad) = (report(metric, State::Good), report(metric, State::Bad));
+        assert!(answers::all(&good).iter().all(|answer| answer.tone != Tone::Bad));
+        let listed = answers::all(&bad).iter().any(|a| a.is_about(metric) && a.tone == Tone::Bad);
+        // The time with two holders has a row only after a period with two holders.
+        assert!(
+            listed || metric == &metrics::LOCKS_OVERLAP_TIME,
+            "{metric:?} is not in the summary"
+        );
+
+        let comparison = compare(&good, &bad);
+        let mut rows = comparison.rows().into_iter();
+        assert!(
+            rows.any(|row| row.change().figure.metric == metric && row.is_regression()),
+            "{metric:?}"
+        );
+        assert!(comparison.summary.contains(metric.noun), "{metric:?}: {}", comparison.summary);
+        assert_eq!(comparison.tone, Tone::Bad, "{metric:?}: {}", comparison.summary);
+
+        let conclusion = sweep([&good, &bad]);
+        assert!(conclusion.contains(&format!("{} varies most", metric.noun)), "{conclusion}");
+    }
+}
+
+#[test]
+fn a_problem_is_reported_if_only_one_side_has_its_metric() {
+    for metric in [&metrics::WAN_FALSE_POSITIVES, &metrics::KEYS_FAILED, &metrics::WAN_DETECTION] {
+        let (without, bad) = (report(metric, State::Absent), report(metric, State::Bad));
+        let appeared = compare(&without, &bad);
+        assert_eq!(appeared.tone, Tone::Bad, "{}", appeared.summary);
+        assert!(appeared.summary.contains("only in B: "), "{}", appeared.summary);
+        assert!(appeared.summary.contains(metric.problem().noun), "{}", appeared.summary);
+
+        let vanished = compare(&bad, &without);
+        assert_eq!(vanished.tone, Tone::Plain, "{}", vanished.summary);
+        assert!(vanished.summary.contains("no data for "), "{}", vanished.summary);
+
+        let conclusion = sweep([&without, &bad]);
+        assert!(conclusion.contains(&format!("{} varies most", metric.noun)), "{conclusion}");
+    }
+}
+
+#[test]
+fn problems_that_never_occurred_get_no_rows_of_their_own() {
+    let good = report(&metrics::WAN_FALSE_POSITIVES, State::Good);
+    for row in compare(&good, &good).rows() {
+        let figure = row.change().figure;
+        assert!(row.a != Some(0.0) || scorecard::position(&figure).is_some(), "{figure}");
+    }
+}
+
+#[test]
+fn a_slow_wan_link_is_a_regression() {
+    let run = |latency: &str| {
+        let text = format!(
+            "version: 1
+name: wan
+seeds: 8
+duration: 5m
+cluster:
+  preset: consul-lan
+  coordinates: false
+  groups:
+    - {{name: east, nodes: 5, labels: {{datacenter: dc1}}}}
+    - {{name: west, nodes: 5, labels: {{datacenter: dc2}}}}
+  consul: {{servers: [east, west]}}
+timeline:
+  - {{at: 10s, delay: {{from: {{datacenter: dc1}}, to: {{datacenter: dc2}}, latency: {latency}}}}}
+"
+        );
+        Scenario::parse(&text).unwrap().run().unwrap()
+    };
+    let comparison = compare(&run("40ms"), &run("60s"));
+    assert_eq!(comparison.tone, Tone::Bad, "{}", comparison.summary);
+    assert!(
+        comparison.summary.contains(": more WAN false positives (0 → "),
+        "{}",
+        comparison.summary
+    );
+}

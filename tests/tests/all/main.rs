@@ -16,6 +16,7 @@ mod engine;
 mod exactness;
 mod explain;
 mod library;
+mod metric_table;
 mod problems;
 mod recount;
 mod robustness;

@@ -19,6 +19,8 @@ const METRICS: [[&str; 3]; 3] = [
     ["convergence", "Convergence time", "convergence time"],
     ["dissemination.t99", "Dissemination (99%)", "dissemination to 99%"],
 ];
+/// The row that a comparison adds if the tail shows a change that the median does not confirm.
+const TAIL: [&str; 3] = ["detection.all", "Failure detection, p99", "p99 failure detection"];
 const OPTIONS: RenderOptions = RenderOptions {
     color: false,
     width: 400,
@@ -83,10 +85,10 @@ proptest! {
         let text = Comparison::new(&a, &b, CompareOptions::default()).text(&OPTIONS);
         let last = text.lines().last().expect("a conclusion");
         let (_, findings) = last.split_once(": ").expect("findings");
-        let rows = METRICS.map(|[_, label, noun]| {
+        let rows: Vec<_> = METRICS.iter().chain(text.contains(TAIL[1]).then_some(&TAIL)).map(|&[_, label, noun]| {
             let cells = row(&text, label, 2);
             (factor(cells[0].1, cells[1].1), noun, format!("({} → {})", cells[0].0, cells[1].0))
-        });
+        }).collect();
         let largest = rows.iter().map(|row| row.0).fold(0.0, f64::max);
         // The printed values are rounded, so factors within 2% are ties.
         if largest > 1.02 * scorecard::LARGE {

@@ -667,10 +667,7 @@ impl<O: Write> TraceWriter<'_, O> {
             self.what(record.what);
             for (key, value) in &record.fields {
                 match (*key, value.parse::<u64>()) {
-                    ("about", _) => {
-                        self.matches_about = self.filter.about.as_ref() == Some(value);
-                        self.put(key, value)
-                    }
+                    ("about", _) => self.name(key, value),
                     (_, Ok(number)) => self.put(key, number),
                     (_, Err(_)) => self.put(key, value),
                 };

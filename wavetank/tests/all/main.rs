@@ -12,4 +12,5 @@ mod runs;
 mod serf_metrics;
 #[cfg(feature = "proptest")]
 mod strategies;
+mod trace;
 mod walkthroughs;

@@ -668,8 +668,12 @@ impl<O: Write> TraceWriter<'_, O> {
             for (key, value) in &record.fields {
                 match (*key, value.parse::<u64>()) {
                     ("about", _) => self.name(key, value),
-                    (_, Ok(number)) => self.put(key, number),
-                    (_, Err(_)) => self.put(key, value),
+                    (
+                        "term" | "index" | "contact_ns" | "sent_ns" | "session" | "instances"
+                        | "reachable" | "servers",
+                        Ok(number),
+                    ) => self.put(key, number),
+                    _ => self.put(key, value),
                 };
             }
             self.end();

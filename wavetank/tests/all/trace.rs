@@ -25,3 +25,9 @@ fn the_about_filter_keeps_a_servers_lines_about_other_nodes() {
         failing_service("web", Filter { about: Some("node-0".into()), ..Filter::default() });
     assert!(lines.contains(r#""node":"node-0","what":"instance unlisted","about":"node-3""#));
 }
+
+#[test]
+fn a_name_that_consists_of_digits_is_a_string() {
+    let lines = failing_service("8080", Filter::default());
+    assert!(lines.contains(r#""what":"check changed","service":"8080","status":"critical""#));
+}

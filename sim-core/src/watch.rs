@@ -5,7 +5,10 @@
 
 use std::{cell::RefCell, fmt, rc::Rc};
 
-use wavetank_applications::{Config, app};
+use wavetank_applications::{
+    Config, app,
+    consul::{self, ServiceId, ServiceState},
+};
 use wavetank_protocol::{
     Nanos, Time,
     belief::{AddressId, AttributesId, Interner, MemberId},
@@ -19,6 +22,7 @@ use wavetank_protocol::{
 
 use crate::{
     Slot,
+    expectation::Excuse,
     net::{DropReason, Net},
     plan::EntryIndex,
 };
@@ -203,44 +207,71 @@ pub struct Transit {
     pub fault: Option<EntryIndex>,
 }
 
+/// What a slot does on a TCP connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StreamStage {
+    /// It opens the connection.
+    Dial,
+    /// It has accepted the connection, and the dialer was still waiting.
+    Accepted,
+    /// It refuses the connection.
+    Refused,
+    /// It resets the connection.
+    Reset,
+    /// It learns that its connection was accepted.
+    Connected,
+    /// It sends data as the dialer.
+    Request,
+    /// It sends data to the dialer.
+    Reply,
+}
+
 /// A step on a TCP connection between two slots, reported at the acting slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamStep {
-    /// `dial`, `accepted`, `refused`, `broken off`, `connected`, `request` or `reply`.
-    pub what: &'static str,
+    /// What the slot does.
+    pub what: StreamStage,
     /// The connection's traffic category.
     pub kind: StreamKind,
     /// Payload size, in bytes.
     pub bytes: u64,
 }
 
-/// The level of a program's log line.
+/// The true state of a node's Consul or Nomad agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Severity {
-    /// Normal operation.
-    Info,
-    /// Something unusual.
-    Warning,
-    /// A failure.
-    Error,
+pub enum AgentState {
+    /// The agent is running.
+    Up,
+    /// The agent's process is paused.
+    Paused,
+    /// The agent is leaving or has stopped.
+    Down,
 }
 
-/// An event of a program.
+/// An event of a Consul or Nomad agent, or a change in the true state that its metrics depend on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
-    /// The kind of event, such as `role`. `docs/trace.md` lists the kinds and their fields.
-    pub what: &'static str,
-    /// The details by name. Nodes appear with their names.
-    pub fields: Vec<(&'static str, String)>,
-    /// The line that the real program logs, if any.
-    pub log: Option<(Severity, String)>,
-}
-
-impl Record {
-    /// Returns the value of a field, or an empty string if there is none.
-    pub fn get(&self, key: &str) -> &str {
-        self.fields.iter().find(|field| field.0 == key).map_or("", |field| &field.1)
-    }
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum Record {
+    /// The agent emitted an event. If that names a server by ID or address, this is its process.
+    Event(consul::Event, Option<MemberId>),
+    /// A server's leader or voters have changed. The leader's flag says whether it is alive in gossip.
+    /// A voter's flag says whether the server dials it at an address that it no longer has.
+    RaftView { leader: Option<(MemberId, bool)>, voters: Vec<(MemberId, bool)> },
+    /// The agent can now call `reachable` of its datacenter's `servers`. For a resolver, `unreachable`
+    /// lists the nodes that it is partitioned from.
+    Reach { reachable: usize, servers: usize, unreachable: Vec<Slot> },
+    /// The agent has a new state.
+    Agent(AgentState),
+    /// The node's instance of a service has a new state.
+    Service(ServiceId, ServiceState),
+    /// The node's applications began to query DNS. The flag is set for a probe.
+    ResolverStarted(bool),
+    /// The node's applications stopped with their host.
+    HostStopped,
+    /// The query that was sent at this time succeeded after it had begun to hang.
+    Slow(ServiceId, Time),
+    /// The query that was sent at this time no longer counts, or else the run has ended.
+    Unanswered(ServiceId, Time, Option<Excuse>),
 }
 
 /// Serf activity on a node.

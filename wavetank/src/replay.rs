@@ -132,7 +132,7 @@ impl Recorder {
             entries: Vec::new(),
             slots: Vec::new(),
             messages: Messages::new(plan),
-            story: Story::default(),
+            story: Story::new(plan),
         }
     }
 
@@ -184,7 +184,7 @@ impl Watch for Recorder {
 
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
-            watch::Event::Program(record) => self.story.record(context.now, context.slot, record),
+            watch::Event::Program(record) => self.story.record(context, record),
             watch::Event::Swim(event) => self.on_swim(context, event),
             watch::Event::Process { member, started } => self.on_process(context, member, started),
             watch::Event::Serf(SerfStep::Event(&serf::Event::User { ltime, body, .. })) => {

@@ -91,8 +91,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         kinds: args.kinds.clone(),
     };
     let write_error = Cell::new(None);
-    let out = BufWriter::with_capacity(1 << 16, io::stdout().lock());
-    let mut writer = TraceWriter::new(out, plan, plan.seed, filter, &write_error);
+    let mut out = BufWriter::with_capacity(1 << 16, io::stdout().lock());
+    let mut writer = TraceWriter::new(&mut out, plan, plan.seed, filter, &write_error);
     let mut sim = Simulation::watched(plan, plan.seed, &mut writer);
     let end = Time(plan.duration.min(args.to.unwrap_or(Nanos::MAX).saturating_add(1)));
     // Advance in small steps to notice a closed pipe quickly.
@@ -101,7 +101,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         sim.advance((sim.now() + step).min(end));
     }
     sim.finish();
-    let flushed = writer.into_inner().flush();
+    let flushed = out.flush();
     match write_error.get().or(flushed.err().map(|e| e.kind())) {
         None | Some(ErrorKind::BrokenPipe) => Ok(Exit::Passed),
         Some(kind) => Err(Failure::Runtime(format!("cannot write the trace: {kind}"))),

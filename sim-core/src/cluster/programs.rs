@@ -71,9 +71,7 @@ impl Simulation<'_> {
     fn report_program_events(&mut self) {
         let Some(programs) = self.programs.as_deref_mut() else { return };
         programs.observe(&self.lan.kernel);
-        for (slot, record) in programs
-            .take_facts(self.lan.watcher.wants(Detail::Packets).then_some(&self.lan.world.interner))
-        {
+        for (slot, record) in programs.take_facts(self.lan.watcher.wants(Detail::Packets)) {
             emit!(self.lan, slot, watch::Event::Program(&record));
         }
         let mut events = std::mem::take(&mut programs.events);
@@ -82,13 +80,13 @@ impl Simulation<'_> {
                 self.lan.kernel.record_effect(slot, EffectKind::Program, kind, value);
             }
             if self.lan.watcher.wants(Detail::Messages) {
-                let record = programs.record(&self.lan.kernel, &self.lan.world.interner, &event);
+                let record = Programs::record(&self.lan.kernel, event);
                 emit!(self.lan, slot, watch::Event::Program(&record));
             }
         }
         programs.events = events;
         if self.lan.watcher.wants(Detail::Packets) {
-            for (slot, record) in programs.raft_views(&self.lan.kernel, &self.lan.world.interner) {
+            for (slot, record) in programs.raft_views(&self.lan.kernel) {
                 emit!(self.lan, slot, watch::Event::Program(&record));
             }
         }

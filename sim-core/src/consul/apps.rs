@@ -9,7 +9,7 @@ use std::{
 use wavetank_applications::{
     Config,
     consul::{
-        Agent, Application, Catalog, Command, Control, Definitions, Event, Health, Listing, LockId,
+        Agent, Application, Catalog, Command, Control, Definitions, Event, Health, LockId,
         ServiceId, ServiceState,
     },
     program::Input,
@@ -23,11 +23,12 @@ use wavetank_protocol::{
 use super::{dns::DnsMeasures, locks::LockMeasures, spread_evenly};
 use crate::{
     Slot,
-    expectation::{Deadline, Excuse},
+    expectation::Deadline,
     metrics::Metric,
     outcome::{Incident, Outcome, Sample},
     plan::{Applications, CrashKind, Plan, Servers, SlotSet},
     runtime::{Hosts, Runtime},
+    watch::{AgentState, Record},
 };
 
 /// The number of clients per datacenter that probe DNS, unless the plan lists resolvers.
@@ -37,33 +38,17 @@ const HEAD_START: Nanos = 500 * MILLISECOND;
 /// The allowance for RPCs and Raft in the time by which a result is due.
 pub(super) const SLACK: Nanos = 5 * SECOND;
 
-/// The state of a node's agent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AgentState {
-    Up,
-    Paused,
-    /// The agent is leaving or has stopped.
-    Down,
-}
-
 /// Something that the metrics depend on, but that no agent reports. Facts appear in traces and do not
 /// affect the digest.
 #[derive(Clone, Debug)]
 pub(super) enum Fact {
-    Agent(AgentState),
-    Service(ServiceId, ServiceState),
+    Record(Record),
     /// A partition or a firewall rule may have changed what any node can reach.
     Network,
-    /// The node's applications began to query DNS. The flag is set for a probe.
-    ResolverStarted(bool),
-    /// The node's applications stopped with their host.
-    HostStopped,
-    /// The answer that a resolver has at a converged start.
-    Preloaded(ServiceId, Listing),
-    /// The query that was sent at this time succeeded after it had begun to hang.
-    Slow(ServiceId, Time),
-    /// The query that was sent at this time no longer counts, or else the run has ended.
-    Unanswered(ServiceId, Time, Option<Excuse>),
+}
+
+fn fact((slot, record): (Slot, Record)) -> (Slot, Fact) {
+    (slot, Fact::Record(record))
 }
 
 /// The true state of a node.
@@ -223,7 +208,8 @@ impl Apps {
         for slot in self.resolvers.iter() {
             for (id, listing) in (0..).zip(&self.genesis(slot).listings) {
                 if self.dns.resolved(scene, slot, id, Time::ZERO, &Ok(listing.clone())) {
-                    self.facts.push((slot, Fact::Preloaded(id, listing.clone())));
+                    let answer = Event::Resolved(id, Time::ZERO, Ok(listing.clone()));
+                    self.facts.push((slot, Fact::Record(Record::Event(answer, None))));
                 }
             }
         }
@@ -231,13 +217,13 @@ impl Apps {
 
     /// Takes the facts since the last call.
     pub fn take_facts(&mut self) -> Vec<(Slot, Fact)> {
-        self.facts.append(&mut self.dns.take_facts());
+        self.facts.extend(self.dns.take_facts().into_iter().map(fact));
         std::mem::take(&mut self.facts)
     }
 
     /// Adds the facts about the queries that the end of the run leaves unanswered.
     pub fn note_open_queries(&mut self) {
-        self.facts.extend(self.dns.open_queries());
+        self.facts.extend(self.dns.open_queries().map(fact));
     }
 
     /// Records a new agent, and starts the applications unless they have outlived its predecessor.
@@ -259,7 +245,7 @@ impl Apps {
             });
             if queries.is_some() {
                 self.dns.add_resolver(&self.truth, slot, self.are_probes);
-                self.facts.push((slot, Fact::ResolverStarted(self.are_probes)));
+                self.facts.push((slot, Fact::Record(Record::ResolverStarted(self.are_probes))));
             }
             for id in 0..self.truth.definitions.locks.len() as LockId {
                 if self.contenders.contains(&(id, slot)) {
@@ -284,7 +270,7 @@ impl Apps {
         self.set_agent(runtime, slot, AgentState::Down, now);
         if kind == CrashKind::Host {
             runtime.stop_application(slot);
-            self.facts.push((slot, Fact::HostStopped));
+            self.facts.push((slot, Fact::Record(Record::HostStopped)));
             let scene = Scene { truth: &self.truth, runtime, now };
             self.dns.remove_resolver(scene, slot);
             self.locks.host_stopped(scene, slot);
@@ -300,7 +286,7 @@ impl Apps {
         now: Time,
     ) {
         self.truth.nodes[slot.index()].agent = state;
-        self.facts.push((slot, Fact::Agent(state)));
+        self.facts.push((slot, Fact::Record(Record::Agent(state))));
         self.changed(runtime, Some(slot), now);
     }
 
@@ -326,7 +312,7 @@ impl Apps {
                     return;
                 };
                 *own = state;
-                self.facts.push((slot, Fact::Service(id, state)));
+                self.facts.push((slot, Fact::Record(Record::Service(id, state))));
                 self.changed(runtime, Some(slot), hosts.now());
                 return runtime.deliver(hosts, slot, Input::Control(control));
             }

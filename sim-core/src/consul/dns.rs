@@ -8,13 +8,14 @@ use wavetank_applications::consul::{
 };
 use wavetank_protocol::{NEVER, Nanos, Time, belief::MemberId, serf::Status, time::SECOND};
 
-use super::apps::{AgentState, Fact, SLACK, Scene, Truth, incident, run_sample};
+use super::apps::{SLACK, Scene, Truth, incident, run_sample};
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
     metrics::{self, DnsCounts, Metric, family},
     observe::samples::NamedSamples,
     outcome::{Curve, Incident, Outcome, Sample},
+    watch::{AgentState, Record},
 };
 
 /// A query that takes longer than this is hanging.
@@ -95,7 +96,7 @@ struct Results {
     /// The first query of each resolver and service that returned an error.
     errors: BTreeMap<(Slot, ServiceId), Incident>,
     /// The slow and abandoned queries that the trace has yet to get.
-    facts: Vec<(Slot, Fact)>,
+    facts: Vec<(Slot, Record)>,
 }
 
 /// The state of the DNS metrics.
@@ -141,14 +142,14 @@ impl Instance {
 
 impl DnsMeasures {
     /// Takes the facts about queries that the trace has yet to get.
-    pub fn take_facts(&mut self) -> Vec<(Slot, Fact)> {
+    pub fn take_facts(&mut self) -> Vec<(Slot, Record)> {
         std::mem::take(&mut self.results.facts)
     }
 
     /// Returns the facts about the queries that are in progress.
-    pub fn open_queries(&self) -> impl Iterator<Item = (Slot, Fact)> {
+    pub fn open_queries(&self) -> impl Iterator<Item = (Slot, Record)> {
         self.resolvers.iter().flat_map(|(slot, resolver)| {
-            resolver.queries.iter().map(|&(id, sent)| (*slot, Fact::Unanswered(id, sent, None)))
+            resolver.queries.iter().map(|&(id, sent)| (*slot, Record::Unanswered(id, sent, None)))
         })
     }
 
@@ -479,7 +480,7 @@ impl DnsMeasures {
         if let Some(index) = index {
             resolver.queries.swap_remove(index);
             if result.is_ok() && scene.now - sent > HANGING {
-                self.results.facts.push((slot, Fact::Slow(id, sent)));
+                self.results.facts.push((slot, Record::Slow(id, sent)));
             }
             if result.is_err() {
                 self.results.errors.entry((slot, id)).or_insert_with(|| {
@@ -545,7 +546,7 @@ impl Results {
     /// Ends the queries of a resolver that no longer counts. Those that already hang have failed.
     fn abandon_queries(&mut self, slot: Slot, resolver: &mut Resolver, now: Time, excuse: Excuse) {
         for (id, sent) in resolver.queries.drain(..) {
-            self.facts.push((slot, Fact::Unanswered(id, sent, Some(excuse))));
+            self.facts.push((slot, Record::Unanswered(id, sent, Some(excuse))));
             let state = if now - sent > HANGING { State::Missed } else { State::Excused(excuse) };
             self.query_ended(sent, now - sent, state);
         }

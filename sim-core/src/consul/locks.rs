@@ -7,7 +7,7 @@ use wavetank_applications::consul::{Effect, Event, Health, Lock, LockId, LockSta
 use wavetank_protocol::{Nanos, Time};
 
 use super::{
-    apps::{AgentState, SLACK, Scene, Truth, incident, run_sample},
+    apps::{SLACK, Scene, Truth, incident, run_sample},
     measures::{MAX_POINTS, step},
 };
 use crate::{
@@ -15,6 +15,7 @@ use crate::{
     expectation::{Excuse, State, Tally},
     metrics::{self, LockCounts, Precondition, family},
     outcome::{Curve, Incident, Outcome, Sample},
+    watch::AgentState,
 };
 
 /// One acquisition of a lock. It is over once both Consul and the holder have ended it.

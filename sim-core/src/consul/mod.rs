@@ -32,8 +32,9 @@ use crate::{
     outcome::Outcome,
     plan::{self, CrashKind, Plan, RestartOptions, Role, SlotSet, Wait},
     runtime::{Hosts, Runtime},
+    watch::AgentState,
 };
-use apps::{AgentState, Apps};
+use apps::Apps;
 use measures::AgentMeasures;
 
 /// The values of the `raft.role` curve, in order from 0.
@@ -88,7 +89,7 @@ pub struct Agents {
     definitions: Arc<Definitions>,
     apps: Option<Apps>,
     /// For traces: the number of servers that each node can call, and the nodes that it cannot reach.
-    reported_reach: BTreeMap<Slot, (usize, String)>,
+    reported_reach: BTreeMap<Slot, (usize, Vec<Slot>)>,
     /// For traces: each server's leader and voters.
     reported_views: BTreeMap<Slot, log::RaftView>,
     /// The events that the metrics have seen, but the digest and the watcher have not.

@@ -146,6 +146,11 @@ impl Cluster {
         if self.datacenters.len() < 2 { 0 } else { self.datacenter_of(self.locate(slot).0) }
     }
 
+    /// Returns the name of a slot's datacenter.
+    pub fn datacenter_name(&self, slot: Slot) -> &str {
+        self.datacenters.get(usize::from(self.datacenter(slot))).map_or("dc1", String::as_str)
+    }
+
     /// Returns whether the processes on a slot are gossip members.
     pub fn is_member(&self, slot: Slot) -> bool {
         self.members.as_ref().is_none_or(|members| members.contains(slot))

@@ -23,7 +23,7 @@ use crate::{
     host::{Host, HostFaults, Presence, Traffic},
     net::{Delivery, DropReason, Leg, Net},
     queue::{Class, Key, Queue},
-    watch::{StreamStep, Transit},
+    watch::{StreamStage, StreamStep, Transit},
 };
 
 /// Maximum UDP payload over IPv4, in bytes. The OS refuses to send anything larger.
@@ -302,13 +302,13 @@ impl Kernel {
     pub fn send_leg(&mut self, id: u32, flight: Flight, len: u64) {
         let Some(&mut c) = self.connections.get(id) else { return };
         let (leg, what) = match flight {
-            Flight::Attempt => (Leg::Dial, "dial"),
+            Flight::Attempt => (Leg::Dial, StreamStage::Dial),
             // Logged when it reaches the dialer.
-            Flight::Accepted => (Leg::Answer, ""),
-            Flight::Refused(StreamError::Refused) => (Leg::Answer, "refused"),
-            Flight::Refused(_) => (Leg::Answer, "broken off"),
-            Flight::Request => (Leg::Data(len), "request"),
-            Flight::Reply => (Leg::Data(len), "reply"),
+            Flight::Accepted => (Leg::Answer, StreamStage::Accepted),
+            Flight::Refused(StreamError::Refused) => (Leg::Answer, StreamStage::Refused),
+            Flight::Refused(_) => (Leg::Answer, StreamStage::Reset),
+            Flight::Request => (Leg::Data(len), StreamStage::Request),
+            Flight::Reply => (Leg::Data(len), StreamStage::Reply),
         };
         let by_dialler = matches!(flight, Flight::Attempt | Flight::Request);
         let (from, to) = if by_dialler { (c.from, c.to) } else { (c.to, c.from) };
@@ -427,7 +427,7 @@ impl Kernel {
         &mut self,
         slot: Slot,
         other: Slot,
-        what: &'static str,
+        what: StreamStage,
         kind: StreamKind,
         bytes: u64,
     ) {

@@ -19,7 +19,7 @@ use super::{EffectKind, Pool, RealOutput};
 use crate::{
     Slot,
     host::{InboxItem, Presence},
-    watch::{self, Detail, emit},
+    watch::{self, Detail, StreamStage, emit},
 };
 
 /// The message that is in flight on a connection.
@@ -202,7 +202,7 @@ impl Pool<'_> {
                 Presence::Absent | Presence::Silent => {}
             },
             Flight::Accepted if self.dialler_waits(id) => {
-                self.kernel.log_stream(slot, c.to, "connected", c.kind, 0);
+                self.kernel.log_stream(slot, c.to, StreamStage::Connected, c.kind, 0);
                 if let Some((_, len)) = c.message {
                     self.kernel.send_leg(id, Flight::Request, len);
                 } else {
@@ -247,7 +247,7 @@ impl Pool<'_> {
     /// counts as having accepted the connection only at this point.
     fn handshake_completed(&mut self, id: u32, c: &Connection) {
         self.kernel.metrics.counts.tcp_accept += 1;
-        self.kernel.log_stream(c.to, c.from, "accepted", c.kind, 0);
+        self.kernel.log_stream(c.to, c.from, StreamStage::Accepted, c.kind, 0);
         if !self.kernel.hosts[c.to.index()].is_frozen() {
             self.report_accepted(c.to, id, c);
         }

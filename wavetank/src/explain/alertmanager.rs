@@ -14,15 +14,20 @@ use wavetank_protocol::{
 use wavetank_reports::report::{Run, RunMetric};
 use wavetank_sim_core::{
     Slot,
-    plan::{Action, Alerts, AppAction},
+    plan::{self, Action, AppAction},
 };
 
 use super::{
     Kind, Problem, Step, causes,
     evidence::{Blame, Votes, script_step, source, time},
-    recording::{Line, Recording},
+    recording::Recording,
+    seen::Seen,
     spread::{self, Journey},
     store::{self, Replication},
+};
+use crate::trace::{
+    AlertStep, Alerts, GivenUp, LateLogEntry, Learned, LineType, MessageDropped, MessageUnsent,
+    Notified, Notifying, Queue, Script, ScriptStep, Spreads, Started, Stopped,
 };
 
 causes! {
@@ -39,7 +44,7 @@ causes! {
 
 const SILENCE: Replication = Replication {
     noun: "the silence",
-    arrival: "learned",
+    arrival: Learned::TAG,
     obstacle: |run, created, journey| obstacle(run, journey, silence_bytes(run, created)),
 };
 
@@ -115,50 +120,63 @@ fn duplicates(kind: &Kind, run: &Run) -> Vec<Problem> {
     all
 }
 
-fn is_same(a: &Line, b: &Line) -> bool {
-    a.number("number") == b.number("number") && a.flag("firing") == b.flag("firing")
+fn is_same(a: &Notified, b: &Notified) -> bool {
+    (a.number, a.firing) == (b.number, b.firing)
 }
 
-fn action<'p>(run: &Recording<'p>, line: &Line) -> Option<&'p AppAction> {
-    match &run.entry(line.event())?.action {
+/// Returns the lines about alert groups that fire or resolve.
+fn alerts<'a>(
+    run: &'a Recording<'_>,
+    what: AlertStep,
+    period: RangeInclusive<Nanos>,
+) -> impl DoubleEndedIterator<Item = Seen<'a, Alerts>> {
+    run.lines::<Alerts>(period).filter(move |line| line.what == what)
+}
+
+fn action<'p>(run: &Recording<'p>, id: &str) -> Option<&'p AppAction> {
+    match &run.entry(id)?.action {
         Action::App { what, .. } => Some(what),
         _ => None,
     }
 }
 
-fn silence_bytes(run: &Recording<'_>, created: &Line) -> u32 {
-    match action(run, created) {
+fn silence_bytes(run: &Recording<'_>, created: Seen<'_, Spreads>) -> u32 {
+    match action(run, created.id()) {
         Some(AppAction::Silence { bytes }) => *bytes,
         _ => 0,
     }
 }
 
 /// Returns the `alerts fire` line of the group that a line is about, and the group's parameters.
-fn group<'a>(run: &'a Recording<'_>, line: &Line) -> Option<(&'a Line, Alerts)> {
-    let mut all = run.lines("alerts fire", 0..=line.time);
-    let fired = all.rfind(|fired| fired.number("number") == line.number("number"))?;
-    match action(run, fired)? {
+fn group<'a>(
+    run: &'a Recording<'_>,
+    line: Seen<'_, Notified>,
+) -> Option<(Seen<'a, Alerts>, plan::Alerts)> {
+    let mut all = alerts(run, AlertStep::Fire, 0..=line.time);
+    let fired = all.rfind(|fired| fired.number == line.number)?;
+    match action(run, fired.id())? {
         AppAction::Alert(alerts) => Some((fired, *alerts)),
         _ => None,
     }
 }
 
 /// Returns the `notifying` line behind a `notified` line.
-fn decision<'a>(run: &'a Recording<'_>, sent: &Line) -> Option<&'a Line> {
-    run.at("notifying", sent.slot?, 0..=sent.number("sent_ns")).rfind(|line| is_same(line, sent))
+fn decision<'a>(run: &'a Recording<'_>, sent: Seen<'_, Notified>) -> Option<Seen<'a, Notifying>> {
+    let mut all = run.at::<Notifying>(sent.slot, 0..=sent.sent_ns);
+    all.rfind(|line| (line.number, line.firing) == (sent.number, sent.firing))
 }
 
-fn decision_step(line: &Line) -> Step {
-    let (position, wait) = (line.number("position"), time(line.number("wait_ns")));
-    let entry = if line.number("logged_ns") > 0 { "only an old" } else { "no" };
+fn decision_step(line: Seen<'_, Notifying>) -> Step {
+    let (position, wait) = (line.position, time(line.wait_ns));
+    let entry = if line.logged_ns > Some(0) { "only an old" } else { "no" };
     line.step(format!(
         "Finds {entry} log entry after waiting {wait} at position {position}, and notifies"
     ))
 }
 
 /// Returns when the flush behind a `notifying` line checked the silences and began to wait.
-fn flush(decision: &Line) -> Nanos {
-    decision.time.saturating_sub(decision.number("wait_ns"))
+fn flush(decision: Seen<'_, Notifying>) -> Nanos {
+    decision.time.saturating_sub(decision.wait_ns)
 }
 
 /// Blames the start of a peer's process in a period, for what `consequence` says.
@@ -168,7 +186,7 @@ fn restart(
     period: RangeInclusive<Nanos>,
     consequence: &str,
 ) -> Option<Blame> {
-    let started = run.at("started", slot, period.clone()).rfind(|line| line.time > 0)?;
+    let started = run.at::<Started>(slot, period.clone()).rfind(|line| line.time > 0)?;
     let script = run.script_on(slot, started.time, Action::starts_processes);
     let sentence =
         format!("{} started {}, which {consequence}", source(script, "A restart"), started.node());
@@ -180,18 +198,16 @@ fn restart(
 }
 
 /// Blames the `receiver` event that was in force when a peer decided to notify.
-fn receiver(run: &Recording<'_>, decision: &Line, has_failed: bool) -> Option<Blame> {
-    let (script, receiver) = run.lines("script", 0..=decision.time).rev().find_map(|line| {
-        let length = line.number("for_ns");
-        let is_on =
-            line.text("what") != "end" && (length == 0 || decision.time <= line.time + length);
-        match action(run, line)? {
+fn receiver(run: &Recording<'_>, decision: Seen<'_, Notifying>, has_failed: bool) -> Option<Blame> {
+    let (script, receiver) = run.lines::<Script>(0..=decision.time).rev().find_map(|line| {
+        let is_on = line.what != ScriptStep::Ends && decision.time <= line.end();
+        match action(run, line.id())? {
             AppAction::Receiver(receiver) if is_on => Some((line, receiver)),
             _ => None,
         }
     })?;
-    let (event, peer) = (script.event(), decision.node());
-    let timeout = time(run.config(decision.slot?, decision.time).app?.peer_timeout);
+    let (event, peer) = (script.id(), decision.node());
+    let timeout = time(run.config(decision.slot, decision.time).app?.peer_timeout);
     let blame = if has_failed && receiver.failure_probability != Probability::ZERO {
         Blame::new(
             FAILING_RECEIVER,
@@ -212,10 +228,14 @@ fn receiver(run: &Recording<'_>, decision: &Line, has_failed: bool) -> Option<Bl
 }
 
 /// Returns the `alert` event that has recently fired the most groups, and their number, if that is `enough`.
-fn storm<'a>(run: &'a Recording<'_>, until: Nanos, enough: usize) -> Option<(&'a Line, usize)> {
+fn storm<'a>(
+    run: &'a Recording<'_>,
+    until: Nanos,
+    enough: usize,
+) -> Option<(Seen<'a, Script>, usize)> {
     let recent = until.saturating_sub(10 * MINUTE)..=until;
     let load =
-        |id: &str| run.lines("alerts fire", recent.clone()).filter(|l| l.event() == id).count();
+        |id: &str| alerts(run, AlertStep::Fire, recent.clone()).filter(|l| l.id() == id).count();
     let (id, groups) =
         run.plan.timeline.iter().map(|e| (&e.id, load(&e.id))).max_by_key(|e| e.1)?;
     Some((run.script(id, until)?, groups)).filter(|_| groups >= enough.max(1))
@@ -231,18 +251,17 @@ fn obstacle(run: &Recording<'_>, journey: &Journey<'_>, bytes: u32) -> Option<Bl
         if blame.cause == spread::RETRANSMIT_LIMIT {
             blame.cause = FEW_COPIES;
         }
-        let depth = run.at("queue", origin, 0..=until).next_back().map_or(0, |l| l.number("depth"));
+        let depth = run.at::<Queue>(origin, 0..=until).next_back().map_or(0, |l| l.depth);
         let is_queued = [spread::BACKLOG, spread::FULL_QUEUE].contains(&blame.cause);
         if let Some((script, groups)) = storm(run, until, depth as usize / 2).filter(|_| is_queued)
         {
             blame.steps.retain(|step| !step.node.is_empty());
             let sentence = format!(
                 "`{}` fired {groups} alert groups, and {noun} had to compete with {depth} queued broadcasts on {}",
-                script.event(),
+                script.id(),
                 run.name(origin, since)
             );
-            blame =
-                Blame { cause: STORM, event: Some(script.event().to_owned()), sentence, ..blame };
+            blame = Blame { cause: STORM, event: Some(script.id().to_owned()), sentence, ..blame };
         }
         return Some(blame);
     }
@@ -256,14 +275,14 @@ fn obstacle(run: &Recording<'_>, journey: &Journey<'_>, bytes: u32) -> Option<Bl
         .stream_fault(origin, receiver, since)
         .into_iter()
         .partition(|blame| blame.event.as_deref().is_some_and(blocks));
-    let unsent = run.at("message unsent", origin, since..=run.end).next();
+    let unsent = run.at::<MessageUnsent>(origin, since..=run.end).next();
     if let Some(mut blame) = block.into_iter().next().or(faults) {
         blame.sentence += &format!(", and {noun} is too large for UDP gossip");
         blame.steps.extend(unsent.map(|line| line.step("Fails to send an oversize message")));
         return Some(blame);
     }
     // The queue stalls while a connection to any peer hangs.
-    let dropped = run.at("message dropped", origin, since.saturating_sub(SECOND)..=until).next();
+    let dropped = run.at::<MessageDropped>(origin, since.saturating_sub(SECOND)..=until).next();
     let Some(dropped) = dropped else {
         let others = || run.plan.cluster.all_slots().filter(|slot| *slot != origin);
         let hangs = |slot| {
@@ -292,37 +311,36 @@ fn obstacle(run: &Recording<'_>, journey: &Journey<'_>, bytes: u32) -> Option<Bl
 
 /// Explains why two peers sent the same notification.
 fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
-    let sent_at =
-        |at| run.lines("notified", at..=run.end).filter(move |l| l.number("sent_ns") == at);
-    let firsts: Vec<&Line> = sent_at(problem.from_ns).collect();
+    let sent_at = |at| run.lines::<Notified>(at..=run.end).filter(move |l| l.sent_ns == at);
+    let firsts: Vec<_> = sent_at(problem.from_ns).collect();
     let mut seconds = sent_at(problem.until_ns?).filter(|line| line.node() == problem.subject);
     let (first, second) = seconds.find_map(|second| {
-        let first = firsts.iter().find(|l| !std::ptr::eq(**l, second) && is_same(l, second))?;
+        let first = firsts.iter().find(|l| !l.is(second) && is_same(l, &second))?;
         Some((*first, second))
     })?;
     // After retries, the peer that decided first can be the second to deliver.
     let mut pair = [(decision(run, first)?, first), (decision(run, second)?, second)];
-    pair.sort_by_key(|(decided, _)| (decided.time, decided.number("position")));
+    pair.sort_by_key(|(decided, _)| (decided.time, decided.position));
     let [(ahead, logged), (behind, repeated)] = pair;
-    let (leader, follower) = (ahead.slot?, behind.slot?);
+    let (leader, follower) = (ahead.slot, behind.slot);
     let (fired, alerts) = group(run, first)?;
-    steps.push(fired.timeline_step(format!("Event `{}`: the alert group fires", fired.event())));
+    steps.push(fired.timeline_step(format!("Event `{}`: the alert group fires", fired.id())));
     steps.extend([decision_step(ahead), decision_step(behind)]);
     for (decided, sent) in pair {
-        let retries = if sent.number("sent_ns") > decided.time { " of retries" } else { "" };
+        let retries = if sent.sent_ns > decided.time { " of retries" } else { "" };
         let length = time(sent.time - decided.time);
-        let which = if std::ptr::eq(sent, first) { "notification" } else { "duplicate" };
+        let which = if sent.is(first) { "notification" } else { "duplicate" };
         steps.push(sent.step(format!("Delivers and logs the {which} after {length}{retries}")));
     }
-    let mut late = run.at("late log entry", follower, behind.time..=run.end);
-    let late = late.find(|line| line.number("number") == repeated.number("number"));
+    let mut late = run.at::<LateLogEntry>(follower, behind.time..=run.end);
+    let late = late.find(|line| line.number == repeated.number);
     steps.extend(
-        late.map(|line| store::arrival_step(line, "the other log entry", line.number("logged_ns"))),
+        late.map(|line| store::arrival_step(line.any(), "the other log entry", line.logged_ns)),
     );
 
-    let just_before = |line: &Line| {
+    let just_before = |line: Seen<'_, Notifying>| {
         let at = line.time.saturating_sub(1);
-        run.node_fault(line.slot?, at.saturating_sub(1)..=at)
+        run.node_fault(line.slot, at.saturating_sub(1)..=at)
     };
     let app = run.config(follower, behind.time).app?;
     let due = store::due(run.plan);
@@ -333,10 +351,10 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
         logged.time..=behind.time,
         "notified before it had the notification log",
     ) {
-        let born = run.at("started", follower, 0..=behind.time).next_back()?.time;
+        let born = run.born(follower, behind.time)?;
         return Some(apart(born).unwrap_or(blame));
     }
-    if leader == follower || behind.number("logged_ns") >= logged.time {
+    if leader == follower || behind.logged_ns.unwrap_or(0) >= logged.time {
         return None;
     }
     if behind.time > logged.time + due {
@@ -348,12 +366,12 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
     }
 
     // The entry had no time to travel.
-    if ahead.number("position") == behind.number("position") {
-        let mut missing = |decided: &Line, other: &Line| {
+    if ahead.position == behind.position {
+        let mut missing = |decided: Seen<'_, Notifying>, other: Seen<'_, Notifying>| {
             let others = run.plan.cluster.all_slots().map(|slot| run.name(slot, decided.time));
             let mut names = [other.node().to_owned()].into_iter().chain(others);
             names.find_map(|name| {
-                store::death(run, store::dead(run, decided.slot?, &name, flush(decided))?, steps)
+                store::death(run, store::dead(run, decided.slot, &name, flush(decided))?, steps)
             })
         };
         let mut blame = (missing(behind, ahead).or_else(|| missing(ahead, behind)))
@@ -368,7 +386,7 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
                     )
                 })
             })?;
-        blame.sentence += &format!(", so both peers took position {}", ahead.number("position"));
+        blame.sentence += &format!(", so both peers took position {}", ahead.position);
         return Some(blame);
     }
     let fault = || run.node_fault(leader, ahead.time..=logged.time);
@@ -378,7 +396,7 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
     let skew = app.peer_timeout.saturating_sub(behind.time - ahead.time);
     let response = logged.time - ahead.time;
     if response > due && response >= skew && 2 * response >= app.peer_timeout {
-        return receiver(run, ahead, logged.number("sent_ns") > ahead.time);
+        return receiver(run, ahead, logged.sent_ns > ahead.time);
     }
     if 2 * skew <= app.peer_timeout {
         let (timeout, left) =
@@ -395,7 +413,7 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
     let restarted = |slot| restart(run, slot, since..=behind.time, &consequence);
     let frozen = |slot| run.node_fault(slot, fired.time..=fired.time + app.peer_timeout);
     let overlap = || {
-        let wait = ahead.number("wait_ns").max(behind.number("wait_ns"));
+        let wait = ahead.wait_ns.max(behind.wait_ns);
         let sentence = format!(
             "A wait of {} exceeds the `group_interval` of {}, so the peers flushed {offset} out of step",
             time(wait),
@@ -406,10 +424,10 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
     let paired = || {
         let sentence = format!(
             "In `{}`, each peer gets alerts from its own Prometheus, so the peers flushed {offset} apart, which canceled the `peer_timeout` of {}",
-            fired.event(),
+            fired.id(),
             time(app.peer_timeout)
         );
-        let event = Some(fired.event().to_owned());
+        let event = Some(fired.id().to_owned());
         alerts.paired.then(|| Blame { event, ..Blame::new(SKEW, sentence) })
     };
     [leader, follower]
@@ -422,29 +440,28 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
 /// Explains why a peer sent a notification for a silenced alert.
 fn ignored(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (peer, at) = (run.slot(&problem.subject)?, problem.until_ns?);
-    let mut sent = run.at("notified", peer, at..=run.end).filter(|l| l.number("sent_ns") == at);
+    let mut sent = run.at::<Notified>(peer, at..=run.end).filter(|l| l.sent_ns == at);
     let (sent, fired) =
-        sent.find_map(|line| Some((line, group(run, line)?.0)).filter(|g| g.1.flag("silenced")))?;
-    let script =
-        run.lines("script", 0..=fired.time).rfind(|line| line.text("event") == fired.text("event"));
-    let created = run.lines("spreads", 0..=script.map_or(fired.time, |l| l.time)).next_back()?;
+        sent.find_map(|line| Some((line, group(run, line)?.0)).filter(|g| g.1.silenced))?;
+    let script = run.lines::<Script>(0..=fired.time).rfind(|line| line.event == fired.event);
+    let created = run.lines::<Spreads>(0..=script.map_or(fired.time, |l| l.time)).next_back()?;
     let (decided, since) = (decision(run, sent)?, created.time);
     steps.push(created.step("Creates the silence"));
     steps.push(
-        fired.timeline_step(format!("Event `{}`: the silenced alert group fires", fired.event())),
+        fired.timeline_step(format!("Event `{}`: the silenced alert group fires", fired.id())),
     );
     steps.push(
         decided
             .step(format!("Notifies, because it lacked the silence at {}", time(flush(decided)))),
     );
-    let mut arrivals = run.at("learned", peer, flush(decided)..=run.end);
-    let arrival = arrivals.find(|line| line.number("number") == created.number("number"));
-    steps.extend(arrival.map(|line| store::arrival_step(line, "the silence", since)));
-    let ends = [created.slot?, peer];
+    let mut arrivals = run.at::<Learned>(peer, flush(decided)..=run.end);
+    let arrival = arrivals.find(|line| line.number == created.number);
+    steps.extend(arrival.map(|line| store::arrival_step(line.any(), "the silence", since)));
+    let ends = [created.slot, peer];
     if let Some(blame) =
         restart(run, peer, since..=decided.time, "notified before it had the silence")
     {
-        let born = run.at("started", peer, 0..=decided.time).next_back()?.time;
+        let born = run.born(peer, decided.time)?;
         return Some(store::block(run, ends, born..=decided.time).unwrap_or(blame));
     }
     let due = since + store::due(run.plan);
@@ -461,37 +478,31 @@ fn ignored(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Opt
 /// Explains why no peer sent a notification in time. Each peer's reason counts once.
 fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (since, until) = (problem.from_ns, problem.until_ns.unwrap_or(run.end));
-    let is_about = |line: &Line, expected: &Line| {
-        line.number("number") == expected.number("number")
-            && line.flag("firing") == (expected.what() == "alerts fire")
+    let key = |line: &Alerts| (line.number, line.what == AlertStep::Fire);
+    let all = |what| alerts(run, what, 0..=since);
+    let expected = all(AlertStep::Fire).chain(all(AlertStep::Resolved));
+    let mut expected = expected.filter(|l| l.since_ns == since && l.event == problem.occurrence);
+    let first_sent = |expected: &Alerts| {
+        run.lines::<Notified>(since..=run.end).find(|l| (l.number, l.firing) == key(expected))
     };
-    let expected =
-        ["alerts fire", "alerts resolved"].into_iter().flat_map(|what| run.lines(what, 0..=since));
-    let mut expected = expected.filter(|line| {
-        line.number("since_ns") == since && line.text("event") == problem.occurrence
-    });
-    let first_sent = |expected: &Line| {
-        run.lines("notified", since..=run.end).find(|line| is_about(line, expected))
-    };
-    let expected = expected
-        .find(|line| first_sent(line).map(|sent| sent.number("sent_ns")) == problem.until_ns)?;
-    let is_firing = expected.what() == "alerts fire";
+    let expected = expected.find(|l| first_sent(l).map(|sent| sent.sent_ns) == problem.until_ns)?;
+    let (number, is_firing) = key(&expected);
     let state =
         if is_firing { "fires".to_owned() } else { format!("fires, until {}", time(since)) };
     steps.push(
-        expected.timeline_step(format!("Event `{}`: the alert group {state}", expected.event())),
+        expected.timeline_step(format!("Event `{}`: the alert group {state}", expected.id())),
     );
-    steps.extend(first_sent(expected).map(|line| {
+    steps.extend(first_sent(&expected).map(|line| {
         line.step(format!("Delivers the notification after {}", time(line.time - since)))
     }));
-    let period = since..=until.min(since + expected.number("patience_ns"));
+    let period = since..=until.min(since + expected.patience_ns.unwrap_or(0));
     let mut votes = Votes::default();
     for (index, slot) in run.plan.cluster.all_slots().enumerate() {
-        let decided =
-            run.at("notifying", slot, since..=until).find(|line| is_about(line, expected));
-        let mut given_up = run.at("notification given up", slot, since..=until);
-        let given_up = given_up.find(|line| line.number("number") == expected.number("number"));
-        let stopped = run.at("stopped", slot, period.clone()).next();
+        let mut decisions = run.at::<Notifying>(slot, since..=until);
+        let decided = decisions.find(|line| (line.number, line.firing) == (number, is_firing));
+        let mut given_up = run.at::<GivenUp>(slot, since..=until);
+        let given_up = given_up.find(|line| line.number == number);
+        let stopped = run.at::<Stopped>(slot, period.clone()).next();
         let stopped = stopped.filter(|line| given_up.is_none_or(|other| line.time < other.time));
         let lacked = if is_firing {
             "had lost the alerts"
@@ -523,8 +534,8 @@ fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
     }
     let blame = votes.winner()?;
     let ended = run
-        .lines("script", since..=until)
-        .find(|l| l.text("what") == "end" && Some(l.event()) == blame.event.as_deref());
+        .lines::<Script>(since..=until)
+        .find(|l| l.what == ScriptStep::Ends && Some(l.id()) == blame.event.as_deref());
     steps.extend(ended.map(script_step));
     Some(blame)
 }

@@ -8,9 +8,13 @@ use super::{
     Kind, Problem, Step, causes,
     evidence::{Blame, time},
     gossip,
-    recording::{Line, Recording},
+    recording::Recording,
+    seen::Seen,
     spread,
     store::{self, Replication},
+};
+use crate::trace::{
+    ContainerGone, Endpoint, LineType, MemberState, NetworkJoined, Spreads, State, Stopped,
 };
 
 causes! {
@@ -19,16 +23,16 @@ causes! {
 
 const ENDPOINT: Replication = Replication {
     noun: "the endpoint",
-    arrival: "endpoint",
+    arrival: Endpoint::TAG,
     obstacle: |run, created, journey| {
         let blame = store::gossip_obstacle(run, journey);
         // Gossip reaches a node only after the others have learned that it is in the network.
         let recent =
             journey.period.start().saturating_sub(store::due(run.plan))..=*journey.period.end();
-        let mut joins = run.lines("network joined", recent).filter(|line| {
-            line.number("number") == created.number("network")
+        let mut joins = run.lines::<NetworkJoined>(recent).filter(|line| {
+            Some(line.number) == created.network
                 && line.time > 0
-                && [Some(journey.origin), Some(journey.receiver)].contains(&line.slot)
+                && [journey.origin, journey.receiver].contains(&line.slot)
         });
         let Some(line) = joins
             .next_back()
@@ -119,35 +123,33 @@ fn changes<'a>(
     run: &'a Recording<'_>,
     problem: &'a Problem,
     is_added: bool,
-) -> impl DoubleEndedIterator<Item = &'a Line> {
-    let started = run.lines("spreads", 0..=problem.from_ns);
-    let started =
-        started.filter(|l| l.node() == problem.subject && l.text("event") == problem.occurrence);
-    let numbers: Vec<u64> = started.map(|line| line.number("number")).collect();
-    run.lines("endpoint", 0..=run.end).filter(move |line| {
-        line.flag("given") == is_added && numbers.contains(&line.number("number"))
-    })
+) -> impl DoubleEndedIterator<Item = Seen<'a, Endpoint>> {
+    let started = run.lines::<Spreads>(0..=problem.from_ns);
+    let started = started.filter(|l| l.node() == problem.subject && l.event == problem.occurrence);
+    let numbers: Vec<u32> = started.map(|line| line.number).collect();
+    run.lines::<Endpoint>(0..=run.end)
+        .filter(move |line| line.given == is_added && numbers.contains(&line.number))
 }
 
 /// Explains why a running container did not resolve on a node.
 fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (name, since) = (problem.subject.as_str(), problem.from_ns);
-    let added = |removed: &Line| {
+    let added = |removed: Seen<'_, Endpoint>| {
         changes(run, problem, true).find(|l| l.slot == removed.slot && l.time >= removed.time)
     };
     let removed = changes(run, problem, false).rfind(|line| {
-        line.time <= since && line.node() != name && added(line).is_none_or(|l| l.time >= since)
+        line.time <= since && line.node() != name && added(*line).is_none_or(|l| l.time >= since)
     })?;
     steps.push(removed.step(format!("Removes the container on {name} from DNS")));
     steps.extend(added(removed).map(|line| {
         line.step(format!("Restores the container after {}", time(line.time - removed.time)))
     }));
-    let Some(dead) = store::dead(run, removed.slot?, name, removed.time) else {
+    let Some(dead) = store::dead(run, removed.slot, name, removed.time) else {
         return run.identity_fault(name, removed.time.saturating_sub(MINUTE)..=run.end);
     };
     let mut blame = store::death(run, dead, steps)?;
-    let mut states = run.about("state", name, dead.time..=run.end);
-    let back = states.find(|line| line.slot == dead.slot && line.text("new") == "alive");
+    let mut states = run.about::<State>(name, dead.time..=run.end);
+    let back = states.find(|line| line.slot == dead.slot && line.new == MemberState::Alive);
     steps.extend(back.map(|line| line.step(format!("Marks {name} alive again"))));
     blame.sentence += &format!(", so {} marked {name} dead and removed its endpoints", dead.node());
     Some(blame)
@@ -157,23 +159,21 @@ fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
 fn stale(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (name, since) = (problem.subject.as_str(), problem.from_ns);
     let (host, until) = (run.slot(name)?, problem.until_ns.unwrap_or(run.end));
-    let removals =
-        || changes(run, problem, false).filter(|l| l.slot != Some(host) && l.time >= since);
+    let removals = || changes(run, problem, false).filter(|l| l.slot != host && l.time >= since);
     let last = removals().rfind(|line| Some(line.time) == problem.until_ns);
     let mut observers = problem.observers.iter().filter_map(|name| run.slot(name));
-    let never = || observers.find(|slot| removals().all(|line| line.slot != Some(*slot)));
-    let observer = last.and_then(|line| line.slot).or_else(never)?;
+    let never = || observers.find(|slot| removals().all(|line| line.slot != *slot));
+    let observer = last.map(|line| line.slot).or_else(never)?;
     steps.extend(last.map(|line| {
         line.step(format!("Removes the container from DNS, after {}", time(until - since)))
     }));
     let question = Problem { observers: vec![run.name(observer, since)], ..problem.clone() };
-    if run.lines("stopped", 0..=since).rfind(|line| line.node() == name).is_some_and(|line| {
+    if run.lines::<Stopped>(0..=since).rfind(|line| line.node() == name).is_some_and(|line| {
         line.time == since || run.name(host, since) != name || run.stopped(host, since).is_some()
     }) {
         return Some(gossip::detection(run, &question, steps));
     }
-    let own =
-        changes(run, problem, false).rfind(|line| line.slot == Some(host) && line.time <= since);
+    let own = changes(run, problem, false).rfind(|line| line.slot == host && line.time <= since);
     let Some(own) = own else {
         let dead = store::dead(run, observer, name, until);
         steps.extend(dead.map(|line| line.step(format!("Marks {name} dead"))));
@@ -182,9 +182,7 @@ fn stale(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
         return Some(blame);
     };
     steps.push(own.step("Deletes the container's endpoint"));
-    let gone = run
-        .at("container gone", host, own.time..=since)
-        .find(|l| l.number("number") == own.number("number"));
+    let gone = run.at::<ContainerGone>(host, own.time..=since).find(|l| l.number == own.number);
     steps.extend(gone.map(|line| line.step("The container stops")));
     let due = own.time + store::due(run.plan);
     if until <= due {

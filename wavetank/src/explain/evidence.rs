@@ -4,7 +4,6 @@
 
 use std::ops::RangeInclusive;
 
-use serde_json::{Map, Value};
 use wavetank_protocol::{Nanos, config::RejectReason};
 use wavetank_reports::units::brief;
 use wavetank_sim_core::{
@@ -12,11 +11,17 @@ use wavetank_sim_core::{
     net::DropReason,
     outcome::Unit,
     plan::{Action, Direction, Entry, PathFault, SerfAction, Transport},
+    watch::NodeFault,
 };
 
 use super::{
     Cause, Finding, Message, Step, causes,
-    recording::{Datagram, Fate, Line, Recording},
+    recording::{Datagram, Fate, Recording},
+    seen::{self, Seen},
+};
+use crate::trace::{
+    Body, Conflict, Destination, FaultEnded, FaultStarted, Line, LineKind, Misaddressed, Name,
+    Script, ScriptStep, Started, Stopped, To,
 };
 
 causes! {
@@ -67,8 +72,8 @@ impl Blame {
     }
 
     /// Makes the event of a `script` line responsible, and adds the line to the chain.
-    pub fn by(mut self, script: Option<&Line>) -> Self {
-        self.event = script.map(|line| line.event().to_owned());
+    pub fn by(mut self, script: Option<Seen<'_, Script>>) -> Self {
+        self.event = script.map(|line| line.id().to_owned());
         self.steps.extend(script.map(script_step));
         self
     }
@@ -89,25 +94,25 @@ impl Blame {
 }
 
 /// Describes a `script` line.
-pub(super) fn script_step(line: &Line) -> Step {
-    let nodes: Vec<&str> = line.list("nodes").collect();
-    let nodes = match nodes[..] {
+pub(super) fn script_step(line: Seen<'_, Script>) -> Step {
+    let nodes = match &line.nodes[..] {
         [] => String::new(),
-        [_] | [_, _] => format!(" on {}", nodes.join(" and ")),
-        _ => format!(" on {} nodes", nodes.len()),
+        [only] => format!(" on {only}"),
+        [a, b] => format!(" on {a} and {b}"),
+        nodes => format!(" on {} nodes", nodes.len()),
     };
-    let length = Some(line.number("for_ns")).filter(|length| *length > 0);
+    let length = line.for_ns.filter(|length| *length > 0);
     let length = length.map(|length| format!(" for {}", time(length))).unwrap_or_default();
-    line.step(match line.text("what") {
-        "end" => format!("Event `{}` ends", line.event()),
-        "goes on" => format!("Event `{}` continues{nodes}", line.event()),
-        action => format!("Event `{}`: `{action}`{nodes}{length}", line.event()),
+    line.step(match line.what {
+        ScriptStep::Ends => format!("Event `{}` ends", line.id()),
+        ScriptStep::Continues => format!("Event `{}` continues{nodes}", line.id()),
+        ScriptStep::Acts(action) => format!("Event `{}`: `{action}`{nodes}{length}", line.id()),
     })
 }
 
 /// Returns the name of a timeline event for a sentence, or `otherwise` if there is none.
-pub(super) fn source(script: Option<&Line>, otherwise: &str) -> String {
-    script.map_or_else(|| otherwise.to_owned(), |line| format!("`{}`", line.event()))
+pub(super) fn source(script: Option<Seen<'_, Script>>, otherwise: &str) -> String {
+    script.map_or_else(|| otherwise.to_owned(), |line| format!("`{}`", line.id()))
 }
 
 /// The weight of the evidence for each cause.
@@ -147,9 +152,9 @@ impl Votes {
 
 impl Recording<'_> {
     /// Returns the line at which the latest occurrence of a timeline event began.
-    pub fn script(&self, id: &str, until: Nanos) -> Option<&Line> {
-        self.lines("script", 0..=until)
-            .rfind(|line| line.event() == id && line.text("what") != "end")
+    pub fn script(&self, id: &str, until: Nanos) -> Option<Seen<'_, Script>> {
+        self.lines::<Script>(0..=until)
+            .rfind(|line| line.id() == id && line.what != ScriptStep::Ends)
     }
 
     /// Returns the latest line of a timeline event that acted on a slot and has one of these actions.
@@ -159,72 +164,84 @@ impl Recording<'_> {
         slot: Slot,
         until: Nanos,
         is_meant: fn(&Action) -> bool,
-    ) -> Option<&Line> {
+    ) -> Option<Seen<'_, Script>> {
         let name = self.plan.cluster.name(slot);
-        self.lines("script", 0..=until).rfind(|line| {
-            let length = line.number("for_ns");
-            line.text("what") != "end"
-                && (length == 0 || line.time + length >= until)
-                && line.list("nodes").any(|node| node == name)
-                && self.entry(line.event()).is_some_and(|entry| is_meant(&entry.action))
+        self.lines::<Script>(0..=until).rfind(|line| {
+            line.what != ScriptStep::Ends
+                && line.end() >= until
+                && line.acts_on(&name)
+                && self.entry(line.id()).is_some_and(|entry| is_meant(&entry.action))
         })
     }
 
     /// Returns the line at which a slot's process stopped, if it is not running at a time.
-    pub fn stopped(&self, slot: Slot, time: Nanos) -> Option<&Line> {
-        let started = self.at("started", slot, 0..=time).next_back().map_or(0, |line| line.time);
-        let stopped = self.at("stopped", slot, 0..=time).next_back();
+    pub fn stopped(&self, slot: Slot, time: Nanos) -> Option<Seen<'_, Stopped>> {
+        let started = self.born(slot, time).unwrap_or(0);
+        let stopped = self.at::<Stopped>(slot, 0..=time).next_back();
         stopped.filter(|line| {
-            line.time > started || self.at("started", slot, line.time..=time).count() == 0
+            line.time > started || self.at::<Started>(slot, line.time..=time).count() == 0
         })
     }
 
     /// Blames the event that stopped a process.
-    pub fn stop(&self, stopped: &Line) -> Blame {
+    pub fn stop(&self, stopped: Seen<'_, Stopped>) -> Blame {
         let stops = |action: &Action| {
             action.starts_processes()
                 || matches!(action, Action::Crash { .. } | Action::Leave { .. })
         };
-        let script = stopped.slot.and_then(|slot| self.script_on(slot, stopped.time, stops));
+        let script = self.script_on(stopped.slot, stopped.time, stops);
         let sentence = format!("{} stopped {}", source(script, "A shutdown"), stopped.node());
         Blame::new(STOPPED, sentence).by(script).with(stopped.step("Stops"))
     }
 
     /// Returns the fault that kept a node from working for at least half of a period.
     pub fn node_fault(&self, slot: Slot, period: RangeInclusive<Nanos>) -> Option<Blame> {
-        let (&from, &until) = (period.start(), period.end());
-        // Returns the first span that touches the period, if all of them together cover half of it.
-        let covers = |begins: &str, ends: &str, fault: &str| {
-            let own = |what, from| {
-                self.at(what, slot, from..=self.end).filter(|l| l.text("fault") == fault)
-            };
-            let spans = own(begins, 0).filter(|line| line.time <= until).map(|line| {
-                let end = own(ends, line.time).next().map_or(self.plan.duration, |end| end.time);
-                (line, end.min(until).saturating_sub(line.time.max(from)), end)
-            });
-            let spans: Vec<_> = spans.filter(|span| span.2 > from).collect();
-            let covered: Nanos = spans.iter().map(|span| span.1).sum();
-            spans.first().map(|span| span.0).filter(|_| 2 * covered >= until.saturating_sub(from))
-        };
-        if let Some(line) = covers("stopped", "started", "") {
+        let until = *period.end();
+        let next_start = |time| Some(self.at::<Started>(slot, time..=self.end).next()?.time);
+        if let Some(line) = self.cover(&period, self.at(slot, 0..=until), next_start) {
             return Some(self.stop(line));
         }
-        let (line, cause, verb) = match covers("suffers", "recovers", "pause") {
+        let covers = |fault| {
+            let starts = self.at::<FaultStarted>(slot, 0..=until).filter(|l| l.fault == fault);
+            let ends = |time| self.at::<FaultEnded>(slot, time..=self.end);
+            self.cover(&period, starts, |time| Some(ends(time).find(|l| l.fault == fault)?.time))
+        };
+        let (line, cause, verb) = match covers(NodeFault::Pause) {
             Some(line) => (line, FROZEN, "froze"),
-            None => (covers("suffers", "recovers", "slow")?, SLOW, "slowed down"),
+            None => (covers(NodeFault::Slow)?, SLOW, "slowed down"),
         };
         let script = self.script_on(
             slot,
             line.time,
-            match line.text("fault") {
-                "pause" => |action| matches!(action, Action::Pause { .. }),
+            match line.fault {
+                NodeFault::Pause => |action| matches!(action, Action::Pause { .. }),
                 _ => |action| matches!(action, Action::Slow { .. }),
             },
         );
-        let length = script.and_then(|line| self.entry(line.event())?.duration);
+        let length = script.and_then(|line| self.entry(line.id())?.duration);
         let length = length.map(|length| format!(" for {}", time(length))).unwrap_or_default();
         let sentence = format!("{} {verb} {}{length}", source(script, "A fault"), line.node());
         Some(Blame::new(cause, sentence).by(script))
+    }
+
+    /// Returns the start of the first span that touches a period, if all of them together cover half
+    /// of it. `end` returns when a span that starts at a time ends.
+    fn cover<'a, T>(
+        &self,
+        period: &RangeInclusive<Nanos>,
+        starts: impl Iterator<Item = Seen<'a, T>>,
+        end: impl Fn(Nanos) -> Option<Nanos>,
+    ) -> Option<Seen<'a, T>> {
+        let (&from, &until) = (period.start(), period.end());
+        let (mut first, mut covered) = (None, 0);
+        for line in starts {
+            let end = end(line.time).unwrap_or(self.plan.duration);
+            if end > from {
+                first = first.or(Some(line));
+                covered += end.min(until).saturating_sub(line.time.max(from));
+            }
+        }
+        first.filter(|_| 2 * covered >= until.saturating_sub(from))
     }
 
     /// Blames a timeline event for what it did to the traffic between two nodes.
@@ -327,7 +344,8 @@ impl Recording<'_> {
             let [old, new] =
                 [script.time.saturating_sub(1), at].map(|time| self.config(slot, time));
             let has_changed = (old.envelope(), old.encryption) != (new.envelope(), new.encryption);
-            (has_changed || script.text("what") != "set-config").then_some(script)
+            let is_rotation = matches!(self.entry(script.id())?.action, Action::Serf { .. });
+            (has_changed || is_rotation).then_some(script)
         });
         let script = scripts.into_iter().flatten().max_by_key(|line| line.time);
         let origin = source(
@@ -353,37 +371,34 @@ impl Recording<'_> {
             Fate::Unreadable(RejectReason::Label(_)) => "discarded for its label".to_owned(),
             Fate::Unreadable(_) => "cannot be decrypted".to_owned(),
         };
-        let keys = [("kind", "sent"), ("node", &node), ("to", &to)];
-        let mut trace: Map<_, _> =
-            keys.into_iter().map(|(key, text)| (key.to_owned(), text.into())).collect();
-        trace.insert("time_ns".to_owned(), Value::from(packet.time));
-        let text = format!("Sends {content} to {to}: {fate}");
+        let body =
+            Body::Destination(Destination { to: To { to: Name(to.clone()), to_slot: None } });
+        let (time_ns, kind, node) = (packet.time, LineKind::Sent, Some(Name(node)));
+        let line = Line { time_ns, kind, node, slot: None, body };
+        let step = seen::step(&line, format!("Sends {content} to {to}: {fate}"));
         let message = Some(Message { to, arrived: matches!(packet.fate, Fate::Arrived(_)) });
-        Step { time_ns: packet.time, node, text, message, trace }
+        Step { message, ..step }
     }
 
     /// Returns why other nodes confused a member with another process in a period, if they did.
     pub fn identity_fault(&self, name: &str, period: RangeInclusive<Nanos>) -> Option<Blame> {
-        let conflict = self.about("conflict", name, period.clone()).next();
-        let line = conflict.or_else(|| self.about("ping for another name", name, period).next())?;
-        let claims = |started: &&Line| match conflict {
-            Some(_) => started.node() == name,
-            None => started.slot == line.slot,
+        let starter = |until, claims: &dyn Fn(&Seen<'_, Started>) -> bool| {
+            let started = self.lines(0..=until).rfind(claims)?;
+            let script = self.script_on(started.slot, started.time, Action::starts_processes);
+            Some((script, source(script, "The scenario")))
         };
-        let started = self.lines("started", 0..=line.time).rfind(claims)?;
-        let script = self.script_on(started.slot?, started.time, Action::starts_processes);
-        let origin = source(script, "The scenario");
-        let blame = if conflict.is_some() {
-            let address = line.text("address");
-            Blame::new(REUSED_NAME, format!("{origin} started a process named {name} while other nodes had this name at another address"))
-                .with(line.step(format!("Rejects {name} at {address} as a conflict")))
-        } else {
-            Blame::new(
-                REUSED_ADDRESS,
-                format!("{origin} started {} at the address of {name}", line.node()),
-            )
-            .with(line.step(format!("Ignores a ping that is meant for {name}")))
-        };
-        Some(blame.by(script))
+        if let Some(line) = self.about::<Conflict>(name, period.clone()).next() {
+            let (script, origin) = starter(line.time, &|started| started.node() == name)?;
+            let sentence = format!(
+                "{origin} started a process named {name} while other nodes had this name at another address"
+            );
+            let step = line.step(format!("Rejects {name} at {} as a conflict", line.address));
+            return Some(Blame::new(REUSED_NAME, sentence).with(step).by(script));
+        }
+        let line = self.about::<Misaddressed>(name, period).next()?;
+        let (script, origin) = starter(line.time, &|started| started.slot == line.slot)?;
+        let sentence = format!("{origin} started {} at the address of {name}", line.node());
+        let step = line.step(format!("Ignores a ping that is meant for {name}"));
+        Some(Blame::new(REUSED_ADDRESS, sentence).with(step).by(script))
     }
 }

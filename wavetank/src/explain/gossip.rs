@@ -4,6 +4,8 @@ use wavetank_applications::app;
 use wavetank_protocol::{
     Nanos,
     message::{MessageKind, Primary},
+    serf::event::MemberEvent,
+    swim::Via,
     time::MINUTE,
 };
 use wavetank_reports::report::Run;
@@ -15,8 +17,13 @@ use wavetank_sim_core::{
 use super::{
     Kind, Problem, Step, causes,
     evidence::{self, Blame, Votes, script_step, source, time},
-    recording::{Datagram, Fate, Gossip, Line, Recording},
+    recording::{Datagram, Fate, Gossip, Recording},
+    seen::Seen,
     spread::{self, Journey},
+};
+use crate::trace::{
+    Expired, Leaves, Member, MemberState, Probing, Reconnecting, Refuted, Script, SendRefused,
+    Started, State, Stopped, Suspects, Word,
 };
 
 causes! {
@@ -153,19 +160,23 @@ fn splits(kind: &Kind, run: &Run, never: bool) -> Vec<Problem> {
     heals
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "a predicate for iterators over lines")]
-fn is_dead(line: &&Line) -> bool {
-    matches!(line.text("new"), "dead" | "left")
+pub(super) fn is_dead(line: &Seen<'_, State>) -> bool {
+    matches!(line.new, MemberState::Dead | MemberState::Left)
 }
 
-/// Returns why the probe failed that made a node suspect a member (an `accuses` line).
-fn failed_probe(run: &Recording<'_>, suspicion: &Line) -> Option<Blame> {
-    let (name, prober) = (suspicion.text("about"), suspicion.slot?);
-    let (start, end) =
-        (suspicion.time.saturating_sub(suspicion.number("after_ns")), suspicion.time);
-    let begun = run.at("begun", prober, 0..=end).rfind(|line| line.is_about(name));
+/// Returns whether a state change goes back to a claim by this node.
+fn is_claimed_by(state: Seen<'_, State>, node: &str) -> bool {
+    let by = if state.via == Some(Via::Own) { Some(state.node()) } else { state.by.as_deref() };
+    by == Some(node)
+}
+
+/// Returns why the probe failed that made a node suspect a member.
+fn failed_probe(run: &Recording<'_>, suspicion: Seen<'_, Suspects>) -> Option<Blame> {
+    let (name, prober) = (&*suspicion.about, suspicion.slot);
+    let (start, end) = (suspicion.time.saturating_sub(suspicion.after_ns), suspicion.time);
+    let begun = run.at::<Probing>(prober, 0..=end).rfind(|line| line.about == name);
     let start = begun.map_or(start, |line| line.time);
-    let seq = begun.map(|line| line.number("seq") as u32);
+    let seq = begun.map(|line| line.seq);
     let ping = run.packets(start..=end).find(|packet| {
         packet.from == prober
             && matches!(packet.primary, Primary::Ping { seq: own, .. } if Some(own) == seq)
@@ -186,15 +197,14 @@ fn failed_probe(run: &Recording<'_>, suspicion: &Line) -> Option<Blame> {
             matches!(action, Action::Clock { drift: Some(_), .. })
         })?;
         let sentence =
-            format!("`{}` changed the speed of the timers on {}", script.event(), suspicion.node());
+            format!("`{}` changed the speed of the timers on {}", script.id(), suspicion.node());
         Some(Blame::new(DRIFT, sentence).by(Some(script)))
     };
     let refused = || {
         let line = [target, prober]
             .into_iter()
-            .find_map(|slot| run.at("send refused", slot, start..=end).next())?;
-        let script =
-            run.script_on(line.slot?, end, |action| matches!(action, Action::Block { .. }));
+            .find_map(|slot| run.at::<SendRefused>(slot, start..=end).next())?;
+        let script = run.script_on(line.slot, end, |action| matches!(action, Action::Block { .. }));
         let sentence = format!(
             "{} made the host of {} refuse to send",
             source(script, "A packet's size"),
@@ -252,17 +262,23 @@ fn failed_probe(run: &Recording<'_>, suspicion: &Line) -> Option<Blame> {
 }
 
 /// Adds the first failed probes of a member at an incarnation to the chain, and returns their cause.
-fn failed_probes(run: &Recording<'_>, state: &Line, steps: &mut Vec<Step>) -> Option<Blame> {
-    let name = state.text("about");
-    let is_same = |line: &&Line| line.number("incarnation") == state.number("incarnation");
+fn failed_probes(
+    run: &Recording<'_>,
+    state: Seen<'_, State>,
+    steps: &mut Vec<Step>,
+) -> Option<Blame> {
+    let name = &*state.about;
     // The incarnation may have had an earlier suspicion, which ended with the member dead.
-    let declarer = state.text(if state.text("via") == "own" { "node" } else { "by" });
-    let began = run.about("state", name, 0..=state.time).filter(is_same);
-    let began = began.rev().find(|line| line.text("new") == "suspect" && line.node() == declarer);
+    let began = run.about::<State>(name, 0..=state.time).rfind(|line| {
+        (line.new, line.incarnation) == (MemberState::Suspect, state.incarnation)
+            && is_claimed_by(state, line.node())
+    });
+    let failed = |since| {
+        let all = run.about::<Suspects>(name, since..=state.time);
+        all.filter(|line| Some(line.incarnation) == state.incarnation)
+    };
     let since = began.map_or(0, |line| line.time.saturating_sub(spread::due(run.plan)));
-    let is_recent = run.about("accuses", name, since..=state.time).any(|line| is_same(&line));
-    let failed =
-        run.about("accuses", name, if is_recent { since } else { 0 }..=state.time).filter(is_same);
+    let failed = failed(if failed(since).next().is_some() { since } else { 0 });
     let mut votes = Votes::default();
     for (index, line) in failed.take(PROBES).enumerate() {
         match index {
@@ -280,28 +296,28 @@ fn failed_probes(run: &Recording<'_>, state: &Line, steps: &mut Vec<Step>) -> Op
 }
 
 /// Returns the expired suspicion behind a `state` line that says `dead`.
-fn expiry<'a>(run: &'a Recording<'_>, dead: &'a Line, steps: &mut Vec<Step>) -> Option<&'a Line> {
-    let name = dead.text("about");
-    let is_declarer = |line: &&Line| {
-        line.node() == dead.text(if dead.text("via") == "own" { "node" } else { "by" })
-    };
-    let all = || run.about("expired", name, 0..=dead.time);
-    let expired = all().rfind(is_declarer).or_else(|| all().next_back())?;
-    let (confirmations, expected) = (expired.number("confirmations"), expired.number("expected"));
+pub(super) fn expiry<'a>(
+    run: &'a Recording<'_>,
+    dead: Seen<'a, State>,
+    steps: &mut Vec<Step>,
+) -> Option<Seen<'a, Expired>> {
+    let name = &*dead.fields.about;
+    let all = || run.about::<Expired>(name, 0..=dead.time);
+    let expired = all().rfind(|l| is_claimed_by(dead, l.node())).or_else(|| all().next_back())?;
+    let (confirmations, expected) = (expired.confirmations, expired.expected);
     steps.push(expired.step(format!(
         "Declares {name} dead after {} ({confirmations} of {expected} confirmations)",
-        time(expired.time.saturating_sub(expired.number("since_ns"))),
+        time(expired.time.saturating_sub(expired.since_ns)),
     )));
     if dead.slot != expired.slot {
-        steps.push(
-            dead.step(format!("Marks {name} dead after a dead message from {}", dead.text("by"))),
-        );
+        let by = dead.by.as_ref()?;
+        steps.push(dead.step(format!("Marks {name} dead after a dead message from {by}")));
     }
     Some(expired)
 }
 
 fn declared_dead(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
-    let dead = run.about("state", &problem.subject, problem.from_ns..=run.end).find(is_dead)?;
+    let dead = run.about::<State>(&problem.subject, problem.from_ns..=run.end).find(is_dead)?;
     false_positive(run, dead, steps)
 }
 
@@ -309,12 +325,12 @@ fn declared_dead(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) 
 /// cause is what stopped the refutation, unless that was only chance.
 pub(super) fn false_positive(
     run: &Recording<'_>,
-    dead: &Line,
+    dead: Seen<'_, State>,
     steps: &mut Vec<Step>,
 ) -> Option<Blame> {
-    let (name, incarnation) = (dead.text("about"), dead.number("incarnation") as u32);
+    let (name, incarnation) = (&*dead.about, dead.incarnation?);
     let (slot, subject) = (run.slot(name)?, run.subject(name)?);
-    if dead.text("new") == "left" {
+    if dead.new == MemberState::Left {
         steps.push(dead.step(format!("Marks {name} as left")));
         let script = run.script_on(slot, dead.time, |action| {
             matches!(
@@ -336,18 +352,15 @@ pub(super) fn false_positive(
     }
     let probes = failed_probes(run, dead, steps);
     let expired = expiry(run, dead, steps)?;
-    let (declarer, end) = (expired.slot?, expired.time);
-    let is_suspect = |line: &&Line| {
-        line.text("new") == "suspect" && line.number("incarnation") == u64::from(incarnation)
-    };
-    let since =
-        run.about("state", name, 0..=end).rfind(|l| is_suspect(l) && l.slot == expired.slot)?.time;
-    let is_newer =
-        |line: &&Line| line.node() == name && line.number("incarnation") > u64::from(incarnation);
-    let refuted = run.lines("refuted", 0..=run.end).find(is_newer);
+    let (declarer, end) = (expired.slot, expired.time);
+    let suspected = (expired.slot, MemberState::Suspect, Some(incarnation));
+    let mut states = run.about::<State>(name, 0..=end);
+    let since = states.rfind(|line| (line.slot, line.new, line.incarnation) == suspected)?.time;
+    let mut refutations = run.lines::<Refuted>(0..=run.end);
+    let refuted = refutations.find(|line| line.node() == name && line.incarnation > incarnation);
     steps.extend(refuted.map(|line| {
         let late = if line.time > end { ", too late" } else { "" };
-        line.step(format!("Refutes with incarnation {}{late}", line.number("incarnation")))
+        line.step(format!("Refutes with incarnation {}{late}", line.incarnation))
     }));
     if let Some(blame) = run.identity_fault(name, since..=end) {
         return Some(blame);
@@ -415,16 +428,16 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     let (name, healed) = (problem.subject.as_str(), problem.from_ns);
     let until = problem.until_ns.unwrap_or(run.end);
     let observers = problem.observers.iter().take(3).filter_map(|name| run.slot(name));
-    let states =
-        |slot| run.about("state", name, 0..=until).filter(move |line| line.slot == Some(slot));
-    let returned = |slot: &_| states(*slot).next_back().filter(|line| line.text("new") == "alive");
+    let states = |slot| run.about::<State>(name, 0..=until).filter(move |line| line.slot == slot);
+    let returned =
+        |slot: &_| states(*slot).next_back().filter(|line| line.new == MemberState::Alive);
     let observer =
         observers.max_by_key(|slot| returned(slot).map_or(Nanos::MAX, |line| line.time))?;
     let dead = states(observer).rfind(is_dead)?;
     let start = run.script(problem.occurrence.split('#').next()?, healed);
     steps.extend(start.map(script_step));
     steps.push(dead.step(format!("Marks {name} dead")));
-    steps.extend(run.lines("script", healed..=healed).map(script_step).take(1));
+    steps.extend(run.lines::<Script>(healed..=healed).map(script_step).take(1));
     steps.extend(returned(&observer).map(|line| line.step(format!("Marks {name} alive again"))));
     let (slot, config) = (run.slot(name)?, run.config(observer, healed));
     let last = until.saturating_sub(1).max(healed);
@@ -435,13 +448,13 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     }
     let partition = source(start, "the partition");
     if let Some(serf) = &config.serf {
-        let mut reaps = run.about("member-reap", name, dead.time..=until);
-        let Some(reaped) = reaps.find(|line| line.slot == Some(observer)) else {
-            let attempts = run.at("reconnecting", observer, healed..=until).take(1);
-            steps
-                .extend(attempts.map(|line| {
-                    line.step(format!("Tries to reconnect to {}", line.text("about")))
-                }));
+        let mut reaps = run.about::<Member>(name, dead.time..=until);
+        let reaped = reaps.find(|l| l.what == MemberEvent::Reap && l.slot == observer);
+        let Some(reaped) = reaped else {
+            let attempts = run.at::<Reconnecting>(observer, healed..=until).take(1);
+            steps.extend(
+                attempts.map(|line| line.step(format!("Tries to reconnect to {}", line.about))),
+            );
             let sentence = format!(
                 "Serf tries at most one failed member per `reconnect_interval` of {}",
                 time(serf.reconnect_interval)
@@ -454,7 +467,7 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
         );
         return Some(Blame::new(REAPED, sentence).with(reaped.step(format!("Reaps {name}"))));
     }
-    let removed = states(observer).rfind(|line| line.text("new") == "unknown");
+    let removed = states(observer).rfind(|line| line.new == MemberState::Unknown);
     steps.extend(removed.map(|line| line.step(format!("Removes the record of {name}"))));
     let rejoins = config.app.filter(|app| match app.kind {
         app::Kind::UserProgram => false,
@@ -487,11 +500,11 @@ pub(super) fn detection(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<
     let mut explain = || {
         let (name, until) = (problem.subject.as_str(), problem.until_ns.unwrap_or(run.end));
         let stopped =
-            run.lines("stopped", 0..=problem.from_ns).rfind(|line| line.node() == name)?;
+            run.lines::<Stopped>(0..=problem.from_ns).rfind(|line| line.node() == name)?;
         steps.extend(run.stop(stopped).steps);
-        let deaths = || run.about("state", name, stopped.time..=until).filter(is_dead);
+        let deaths = || run.about::<State>(name, stopped.time..=until).filter(is_dead);
         let observer = problem.observers.first().and_then(|name| run.slot(name));
-        let observer = observer.or_else(|| deaths().next_back()?.slot)?;
+        let observer = observer.or_else(|| Some(deaths().next_back()?.slot))?;
         let config = run.config(observer, until);
         let (mult, interval) = (config.suspicion_mult, time(config.probe_interval));
         let sentence = format!(
@@ -499,13 +512,13 @@ pub(super) fn detection(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<
         );
         let suspicion = Blame::new(SUSPICION, sentence);
         let suspect =
-            run.about("state", name, stopped.time..=until).find(|l| l.text("new") == "suspect");
+            run.about::<State>(name, stopped.time..=until).find(|l| l.new == MemberState::Suspect);
         if let Some(state) = deaths().next().or(suspect) {
             failed_probes(run, state, steps);
         }
         let Some(first) = deaths().next() else { return Some(suspicion) };
-        let origin = expiry(run, first, steps)?.slot?;
-        let learned = deaths().find(|line| line.slot == Some(observer));
+        let origin = expiry(run, first, steps)?.slot;
+        let learned = deaths().find(|line| line.slot == observer);
         steps.extend(learned.map(|line| line.step(format!("Marks {name} dead"))));
         let end = learned.map_or(until, |line| line.time);
         if end - first.time <= first.time - stopped.time {
@@ -530,20 +543,19 @@ pub(super) fn detection(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<
 /// Explains why a node recorded a graceful leave as a failure.
 fn failed_leave(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (name, receiver) = (problem.subject.as_str(), run.slot(problem.observers.first()?)?);
-    let leaves = run.lines("leaves", 0..=problem.from_ns).rfind(|line| line.node() == name)?;
-    let (origin, config) = (leaves.slot?, run.config(leaves.slot?, leaves.time));
-    let stopped = run.at("stopped", origin, leaves.time..=run.end).next();
+    let leaves = run.lines::<Leaves>(0..=problem.from_ns).rfind(|line| line.node() == name)?;
+    let (origin, config) = (leaves.slot, run.config(leaves.slot, leaves.time));
+    let stopped = run.at::<Stopped>(origin, leaves.time..=run.end).next();
     steps.push(leaves.step("Begins to leave"));
     steps.extend(stopped.map(|line| line.step("Stops")));
-    let dead = run
-        .about("state", name, leaves.time..=run.end)
-        .find(|l| is_dead(l) && l.slot == Some(receiver));
+    let dead =
+        run.about::<State>(name, leaves.time..=run.end).find(|l| is_dead(l) && l.slot == receiver);
     steps.extend(dead.map(|line| line.step(format!("Marks {name} as failed"))));
     let period = leaves.time
         ..=stopped.map_or(problem.from_ns, |line| line.time.saturating_sub(1)).max(leaves.time);
     let mult = (config.retransmit_mult, "retransmit_mult");
     let journey = Journey { noun: "the leave", origin, receiver, period, is_copy: None, mult };
-    if let Some(line) = dead.filter(|line| line.text("new") == "left") {
+    if let Some(line) = dead.filter(|line| line.new == MemberState::Left) {
         let sentence = format!(
             "{name} left memberlist after it had used up the transmissions that `retransmit_mult: {}` allows, before its leave intent had reached {}",
             config.retransmit_mult,
@@ -559,24 +571,18 @@ fn failed_leave(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -
 /// Explains why a node of another cluster is in a member list.
 fn foreign(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let name = problem.subject.as_str();
-    let added = run.about("state", name, problem.from_ns..=run.end).next()?;
+    let added = run.about::<State>(name, problem.from_ns..=run.end).next()?;
     steps.push(added.step(format!("Adds {name} to its member list")));
-    let joins =
-        |line: &&Line| run.entry(line.event()).is_some_and(|entry| entry.action.starts_processes());
-    let reuses = |line: &&Line| {
-        matches!(
-            run.entry(line.event()).map(|entry| &entry.action),
-            Some(Action::Join { address_of: Some(_), .. })
-        )
+    let action = |line: &Seen<'_, Script>| run.entry(line.id()).map(|entry| &entry.action);
+    let reuses = |line: &_| matches!(action(line), Some(Action::Join { address_of: Some(_), .. }));
+    let joins = |line: &Seen<'_, Script>| {
+        action(line).is_some_and(Action::starts_processes)
+            && (line.acts_on(name) || line.acts_on(added.node()))
     };
-    let scripts = || run.lines("script", 0..=added.time);
-    let is_involved =
-        |line: &Line| line.list("nodes").any(|node| node == name || node == added.node());
+    let scripts = || run.lines::<Script>(0..=added.time);
     let (script, deed) = match scripts().rfind(reuses) {
         Some(line) => (Some(line), "reused an address of the other cluster"),
-        None => {
-            (scripts().rfind(|line| joins(line) && is_involved(line)), "connected the clusters")
-        }
+        None => (scripts().rfind(joins), "connected the clusters"),
     };
     let sentence = format!("{} {deed}, and no `label` keeps them apart", source(script, "A join"));
     Some(Blame::new(FOREIGN, sentence).by(script))
@@ -589,38 +595,37 @@ fn view(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
     if let Some(stopped) = run.stopped(observer, at) {
         return Some(run.stop(stopped));
     }
-    let born = run.at("started", observer, 0..=at).next_back().map(|line| line.time);
-    let states =
-        || run.about("state", name, born.unwrap_or(0)..=at).filter(|l| l.slot == Some(observer));
-    let started = run.lines("started", 0..=at).rfind(|line| line.node() == name);
+    let born = run.born(observer, at);
+    let states = || run.about::<State>(name, born.unwrap_or(0)..=at).filter(|l| l.slot == observer);
+    let started = run.lines::<Started>(0..=at).rfind(|line| line.node() == name);
     let is_converged = matches!(run.plan.cluster.start, Start::Converged { .. })
         && born == Some(0)
-        && run.at("started", slot, 0..=0).next().is_some();
+        && run.born(slot, 0).is_some();
     let latest = states().next_back();
-    let state =
-        latest.map_or(if is_converged { "alive" } else { "unknown" }, |line| line.text("new"));
-    let dead = states().rfind(is_dead).filter(|_| matches!(state, "dead" | "left" | "unknown"));
-    let changed = latest.map(|line| line.step(format!("Marks {name} {state}")));
+    let initial = if is_converged { MemberState::Alive } else { MemberState::Unknown };
+    let state = latest.map_or(initial, |line| line.new);
+    let (dead, word) = (states().rfind(is_dead), state.word());
+    let changed = latest.map(|line| line.step(format!("Marks {name} {word}")));
     let mut blame = match (run.stopped(slot, at), state, dead) {
-        (Some(_), "alive" | "suspect", _) => detection(run, problem, steps),
+        (Some(_), MemberState::Alive | MemberState::Suspect, _) => detection(run, problem, steps),
         (Some(stopped), ..) => {
             detection(run, problem, steps);
             run.stop(stopped)
         }
-        (None, "alive", _) => Blame::new(CORRECT, format!("{name} is running")),
-        (None, "suspect", _) => failed_probes(run, latest?, steps)?,
+        (None, MemberState::Alive, _) => Blame::new(CORRECT, format!("{name} is running")),
+        (None, MemberState::Suspect, _) => failed_probes(run, latest?, steps)?,
         (None, _, Some(dead)) if started.is_some_and(|line| line.time <= dead.time) => {
             false_positive(run, dead, steps)?
         }
         (None, ..) if started.is_none() => Blame::new(CORRECT, format!("{name} has not started")),
         (None, ..) => {
             let script = run.script_on(slot, at, Action::starts_processes);
-            let occurrence = script.map(|line| line.text("event").to_owned()).unwrap_or_default();
+            let occurrence = script.map(|line| line.event.clone()).unwrap_or_default();
             let from_ns = started?.time.max(born.unwrap_or(0));
             spread::explain(run, &Problem { occurrence, from_ns, ..problem.clone() }, steps)
         }
     };
     steps.extend(changed);
-    blame.sentence = format!("{node} lists {name} as {state}. {}", blame.sentence);
+    blame.sentence = format!("{node} lists {name} as {word}. {}", blame.sentence);
     Some(blame)
 }

@@ -1,13 +1,15 @@
 //! Explains failed joins, and runs that end with wrong member lists for no other reported reason.
 
-use wavetank_protocol::Nanos;
-use wavetank_sim_core::plan::Action;
+use wavetank_protocol::swim::StreamKind;
+use wavetank_sim_core::{plan::Action, watch::StreamStage};
 
 use super::{
     Kind, Problem, Step, causes,
     evidence::{self, Blame},
-    recording::{Line, Recording},
+    recording::Recording,
+    seen::Seen,
 };
+use crate::trace::{Joined, MergeRefused, Script, Stream, Word};
 
 causes! {
     REFUSED_MERGE "refused merge" "A Consul agent refused a member of another datacenter, or a duplicate node ID." ["timeline.{event}.restart.node_id=new", "timeline.{event}=null"]
@@ -31,20 +33,21 @@ pub(super) const KINDS: &[Kind] = &[Kind {
 }];
 
 /// Returns why a join reached no node, given its `joined` line.
-pub(super) fn failed_join(run: &Recording<'_>, joined: &Line) -> Option<Blame> {
-    let (slot, end) = (joined.slot.filter(|_| joined.number("successes") == 0)?, joined.time);
+pub(super) fn failed_join(run: &Recording<'_>, joined: Seen<'_, Joined>) -> Option<Blame> {
+    let (slot, end) = ((joined.successes == 0).then_some(joined.slot)?, joined.time);
     let outage = || {
         let script = run.script_on(slot, end, |a| matches!(a, Action::DiscoveryOutage { .. }))?;
-        let sentence = format!("`{}` made the lookups of {} fail", script.event(), joined.node());
+        let sentence = format!("`{}` made the lookups of {} fail", script.id(), joined.node());
         Some(Blame::new(NO_DISCOVERY, sentence).by(Some(script)))
     };
     let dialed = || {
-        let dial = run.at("dial", slot, 0..=end).rfind(|line| line.text("load") == "push/pull")?;
-        let (peer, since): (_, Nanos) = (run.slot(dial.text("to"))?, dial.time);
+        let mut steps = run.at::<Stream>(slot, 0..=end);
+        let dial = steps.rfind(|l| l.what == StreamStage::Dial && l.load == StreamKind::State)?;
+        let (peer, since) = (run.slot(&dial.to.to)?, dial.time);
         let refused = || {
-            let mut all = run.lines("merge refused", since..=end);
-            let line = all.find(|line| [Some(slot), Some(peer)].contains(&line.slot))?;
-            let (about, conflict) = (line.text("about"), line.text("conflict"));
+            let mut all = run.lines::<MergeRefused>(since..=end);
+            let line = all.find(|line| [slot, peer].contains(&line.slot))?;
+            let (about, conflict) = (&line.about, line.conflict.word());
             let sentence = format!("{} refused the {conflict} of {about}", line.node());
             let script = run.script_on(slot, since, Action::starts_processes);
             Some(Blame::new(REFUSED_MERGE, sentence).by(script).with(line.step("Refuses to merge")))
@@ -52,26 +55,26 @@ pub(super) fn failed_join(run: &Recording<'_>, joined: &Line) -> Option<Blame> {
         let blame = refused()
             .or_else(|| run.node_fault(peer, since..=end))
             .or_else(|| run.stream_fault(slot, peer, since))?;
-        Some(blame.with(dial.step(format!("Tries to join through {}", dial.text("to")))))
+        Some(blame.with(dial.step(format!("Tries to join through {}", dial.to.to))))
     };
     Some(dialed().or_else(outage)?.with(joined.step("Fails to join")))
 }
 
 fn unconverged(run: &Recording<'_>, _: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
-    let is_last = |line: &&Line| {
-        let later = |slot| run.at("joined", slot, line.time + 1..=run.end).next().is_none();
-        line.slot.is_some_and(|slot| later(slot) && run.stopped(slot, run.end).is_none())
+    let is_last = |line: &Seen<'_, Joined>| {
+        let mut later = run.at::<Joined>(line.slot, line.time + 1..=run.end);
+        later.next().is_none() && run.stopped(line.slot, run.end).is_none()
     };
-    let joins = run.lines("joined", 0..=run.end).filter(|line| line.number("successes") == 0);
+    let joins = run.lines::<Joined>(0..=run.end).filter(|line| line.successes == 0);
     if let Some(blame) = joins.filter(is_last).find_map(|line| failed_join(run, line)) {
         return Some(blame);
     }
-    let last = run.lines("script", 0..=run.end).next_back()?;
+    let last = run.lines::<Script>(0..=run.end).next_back()?;
     steps.push(evidence::script_step(last));
     let left = evidence::time(run.end - last.time);
     let sentence = format!(
         "The member lists were still wrong when the run ended, {left} after `{}`",
-        last.event()
+        last.id()
     );
     Some(Blame::new(evidence::UNCLEAR, sentence))
 }

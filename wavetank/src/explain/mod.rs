@@ -29,6 +29,7 @@ mod joins;
 mod recording;
 mod remedies;
 mod ring;
+mod seen;
 mod spread;
 mod store;
 

@@ -3,17 +3,16 @@
 //!
 //! Chains are built from these lines and packets only, so every event in them is in the trace.
 
-use std::{cell::Cell, collections::BTreeMap, ops::RangeInclusive};
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use serde_json::{Map, Value};
-use wavetank_applications::{Config, app};
+use wavetank_applications::{Config, app, consul, raft};
 use wavetank_protocol::{
     Nanos, Time,
     belief::MemberId,
     config::RejectReason,
     message::{MessageKind, Packet, Primary},
     serf::{self, payloads::SerfMessage},
-    swim::{Event, Source, StreamKind},
+    swim::{self, Source, StreamKind},
     time::{MILLISECOND, MINUTE},
 };
 use wavetank_sim_core::{
@@ -22,11 +21,14 @@ use wavetank_sim_core::{
     expectation::Deadline,
     net::{DropReason, Net},
     plan::{Entry, EntryIndex, Plan},
-    watch::{self, AppStep, Detail, EventContext, Record, SerfStep, Transit, Watch},
+    watch::{AppStep, Detail, Event, EventContext, Record, SerfStep, StreamStage, Transit, Watch},
 };
 
-use super::{Problem, Step};
-use crate::trace::{Filter, TraceWriter};
+use super::{
+    Problem,
+    seen::{About, Lines, Seen},
+};
+use crate::trace::{Body, Converter, Filter, Line, LineType, Started, Tag};
 
 /// The number of packets after which only those of the problems' own nodes are kept, up to as many
 /// again.
@@ -37,71 +39,6 @@ const SMALL_CLUSTER: u32 = 32;
 const OBSERVERS: usize = 3;
 /// The minimum time between two lines about a node's dropped or rejected messages.
 const DROP_SPACING: Nanos = 250 * MILLISECOND;
-
-/// A line of the trace (`docs/trace.md`).
-#[derive(Debug)]
-pub(super) struct Line {
-    pub time: Nanos,
-    /// The slot where it happened, if the line has a node.
-    pub slot: Option<Slot>,
-    fields: Map<String, Value>,
-}
-
-impl Line {
-    /// Returns a key's text, or an empty string.
-    pub fn text(&self, key: &str) -> &str {
-        self.fields.get(key).and_then(Value::as_str).unwrap_or_default()
-    }
-
-    /// Returns a key's number, or 0.
-    pub fn number(&self, key: &str) -> u64 {
-        self.fields.get(key).and_then(Value::as_u64).unwrap_or(0)
-    }
-
-    /// Returns whether a key is true.
-    pub fn flag(&self, key: &str) -> bool {
-        self.fields.get(key) == Some(&Value::Bool(true))
-    }
-
-    /// Returns the texts in a key's list.
-    pub fn list(&self, key: &str) -> impl Iterator<Item = &str> {
-        self.fields
-            .get(key)
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
-    }
-
-    /// Returns the line's `what`, or its `kind` if it has none.
-    pub fn what(&self) -> &str {
-        self.text(if self.fields.contains_key("what") { "what" } else { "kind" })
-    }
-
-    pub fn node(&self) -> &str {
-        self.text("node")
-    }
-
-    pub fn is_about(&self, name: &str) -> bool {
-        self.text("about") == name
-    }
-
-    /// Returns the ID of the line's timeline event, without the number of the occurrence.
-    pub fn event(&self) -> &str {
-        self.text("event").split('#').next().unwrap_or_default()
-    }
-
-    /// Returns the line as an event in a chain.
-    pub fn step(&self, text: impl Into<String>) -> Step {
-        let (node, trace) = (self.node().to_owned(), self.fields.clone());
-        Step { time_ns: self.time, node, text: text.into(), message: None, trace }
-    }
-
-    /// Like [`Self::step`], for a line that concerns all nodes.
-    pub fn timeline_step(&self, text: impl Into<String>) -> Step {
-        Step { node: String::new(), ..self.step(text) }
-    }
-}
 
 /// A gossip message in a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,7 +82,6 @@ pub(super) struct Datagram {
 }
 
 /// The recorded part of a run.
-#[derive(Debug)]
 pub(super) struct Recording<'p> {
     pub plan: &'p Plan,
     pub seed: u64,
@@ -153,8 +89,8 @@ pub(super) struct Recording<'p> {
     pub end: Nanos,
     subjects: Vec<String>,
     slots: BTreeMap<String, Slot>,
-    /// The lines in time order, by [`Line::what`]. Timeline events are under `script`.
-    lines: BTreeMap<String, Vec<Line>>,
+    /// By [`Tag`]: the lines in time order, each with its slot.
+    lines: Vec<Vec<(Slot, Line)>>,
     packets: Vec<Datagram>,
     networks: Vec<(Nanos, Net)>,
     configs: Vec<(Nanos, Slot, Config)>,
@@ -193,9 +129,9 @@ impl<'p> Recording<'p> {
         for slot in recording.subjects.iter().chain(observers).filter_map(|n| recording.slot(n)) {
             is_watched[slot.index()] = true;
         }
-        let no_error = Cell::new(None);
+
         let mut recorder = Recorder {
-            writer: TraceWriter::new(Vec::new(), plan, seed, Filter::default(), &no_error),
+            converter: Converter::new(plan, Filter::default()),
             recording,
             from: Time(from),
             next_drop: vec![Time::ZERO; is_watched.len()],
@@ -207,19 +143,7 @@ impl<'p> Recording<'p> {
         let mut simulation = Simulation::watched(plan, seed, &mut recorder);
         simulation.advance(Time(end));
         simulation.finish();
-        let Recorder { writer, mut recording, .. } = recorder;
-        for text in writer.into_inner().split(|byte| *byte == b'\n') {
-            let Ok(fields) = serde_json::from_slice(text) else { continue };
-            let mut line = Line { time: 0, slot: None, fields };
-            line.time = line.number("time_ns");
-            line.slot = recording.slot(line.text("slot")).or_else(|| recording.slot(line.node()));
-            // Finishing early adds lines that the whole run does not have.
-            if line.time < end || end == plan.duration {
-                let what = if line.text("kind") == "script" { "script" } else { line.what() };
-                recording.lines.entry(what.to_owned()).or_default().push(line);
-            }
-        }
-        recording
+        recorder.recording
     }
 
     /// Returns the slot of a node, which may have restarted under a new name.
@@ -230,8 +154,13 @@ impl<'p> Recording<'p> {
 
     /// Returns the name of a slot's process at a time.
     pub fn name(&self, slot: Slot, time: Nanos) -> String {
-        let started = self.at("started", slot, 0..=time).next_back();
+        let started = self.at::<Started>(slot, 0..=time).next_back();
         started.map_or_else(|| self.plan.cluster.name(slot), |line| line.node().to_owned())
+    }
+
+    /// Returns when a slot's latest process started, as of a time.
+    pub fn born(&self, slot: Slot, time: Nanos) -> Option<Nanos> {
+        Some(self.at::<Started>(slot, 0..=time).next_back()?.time)
     }
 
     /// Returns the number by which [`Gossip::Member`] refers to a problem's subject.
@@ -239,29 +168,38 @@ impl<'p> Recording<'p> {
         self.subjects.binary_search_by(|other| other.as_str().cmp(name)).ok()
     }
 
-    /// Returns the lines with this [`Line::what`] in a period, in time order.
-    pub fn lines(&self, what: &str, period: RangeInclusive<Nanos>) -> std::slice::Iter<'_, Line> {
-        within(self.lines.get(what).map_or(&[], Vec::as_slice), period, |line| line.time).iter()
+    /// Returns the lines of one type in a period, in time order.
+    pub fn lines<T: LineType>(&self, period: RangeInclusive<Nanos>) -> Lines<'_, T> {
+        Lines { rest: self.tagged(T::TAG, None, period).rest, slot: None, fields: T::of }
     }
 
     /// Returns the lines of one slot.
-    pub fn at<'a>(
-        &'a self,
-        what: &str,
-        slot: Slot,
-        period: RangeInclusive<Nanos>,
-    ) -> impl DoubleEndedIterator<Item = &'a Line> + use<'a> {
-        self.lines(what, period).filter(move |line| line.slot == Some(slot))
+    pub fn at<T: LineType>(&self, slot: Slot, period: RangeInclusive<Nanos>) -> Lines<'_, T> {
+        Lines { slot: Some(slot), ..self.lines(period) }
     }
 
     /// Returns the lines about one member.
-    pub fn about<'a>(
+    pub fn about<'a, T: About + 'a>(
         &'a self,
-        what: &str,
         name: &'a str,
         period: RangeInclusive<Nanos>,
-    ) -> impl DoubleEndedIterator<Item = &'a Line> + use<'a> {
-        self.lines(what, period).filter(move |line| line.is_about(name))
+    ) -> impl DoubleEndedIterator<Item = Seen<'a, T>> + use<'a, T> {
+        self.lines::<T>(period).filter(move |line| line.about() == name)
+    }
+
+    /// Returns the lines of a type that is chosen at run time, from one slot or from all.
+    pub fn tagged(
+        &self,
+        tag: Tag,
+        slot: Option<Slot>,
+        period: RangeInclusive<Nanos>,
+    ) -> Lines<'_, Body> {
+        let all = self.lines.get(tag as usize).map_or(&[][..], Vec::as_slice);
+        Lines {
+            rest: within(all, period, |line| line.1.time_ns).iter(),
+            slot,
+            fields: |body| Some(body),
+        }
     }
 
     /// Returns the packets that were sent in a period, in time order.
@@ -292,9 +230,9 @@ fn within<T>(all: &[T], period: RangeInclusive<Nanos>, time: impl Fn(&T) -> Nano
     &all[..all.partition_point(|item| time(item) <= *period.end())]
 }
 
-/// The watcher that passes the relevant events on to a trace writer.
-struct Recorder<'p, 'e> {
-    writer: TraceWriter<'e, Vec<u8>>,
+/// The watcher that records the relevant events.
+struct Recorder<'p> {
+    converter: Converter<'p>,
     recording: Recording<'p>,
     /// The time from which packets and frequent events are kept.
     from: Time,
@@ -310,7 +248,7 @@ struct Recorder<'p, 'e> {
     delivered: Option<Slot>,
 }
 
-impl Recorder<'_, '_> {
+impl Recorder<'_> {
     fn subject(&mut self, context: EventContext<'_>, member: MemberId) -> Option<usize> {
         for new in self.members.len()..=member.index() {
             self.members.push(self.recording.subject(context.interner.name(MemberId(new as u32))));
@@ -341,75 +279,8 @@ impl Recorder<'_, '_> {
             packet.fate = fate;
         }
     }
-}
 
-impl Watch for Recorder<'_, '_> {
-    fn detail(&self) -> Detail {
-        Detail::Packets
-    }
-
-    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
-        match event {
-            watch::Event::Sent { to, packet, transit } => {
-                self.on_sent(context, to, packet, transit)
-            }
-            watch::Event::Delivered { from, .. } => self.delivered = Some(from),
-            watch::Event::Lost { to, why, .. } => self.on_lost(context, to, why),
-            watch::Event::Unreadable { from, why } => self.on_unreadable(context, from, why),
-            watch::Event::Refused { to, packet } => {
-                if self.keeps_drop(context) {
-                    self.writer.on_refused(context, to, packet);
-                }
-            }
-            watch::Event::Swim(event) => self.on_swim(context, event),
-            watch::Event::Serf(step) => self.on_serf(context, step),
-            watch::Event::App(step) => self.on_app(context, step),
-            watch::Event::Queue(depth) => {
-                if self.watches(context) {
-                    self.writer.on_queue(context, depth);
-                }
-            }
-            watch::Event::Stream { to, step } => {
-                if self.watches(context) || step.what == "dial" && step.kind == StreamKind::State {
-                    self.writer.on_stream(context, to, step);
-                }
-            }
-            watch::Event::Program(record) => self.on_program(context, record),
-            watch::Event::Process { member: name, started } => {
-                self.writer.on_process(context, name, started)
-            }
-            watch::Event::ProcessInfo { config, .. } => {
-                if config != self.recording.config(context.slot, context.now.0) {
-                    self.recording.configs.push((context.now.0, context.slot, config.clone()));
-                }
-            }
-            watch::Event::LeaveCalled => self.writer.on_leave_called(context),
-            watch::Event::NodeFault { fault, begins } => {
-                self.writer.on_node_fault(context, fault, begins)
-            }
-            watch::Event::Script { entry, action: verb, slots } => {
-                self.writer.on_script(context.now, entry, verb, slots)
-            }
-            watch::Event::ScriptContinued { occurrence, slots } => {
-                self.writer.on_script_continued(context.now, occurrence, slots)
-            }
-            watch::Event::Network(net) => {
-                self.recording.networks.push((context.now.0, net.clone()))
-            }
-            watch::Event::ScriptEnded { .. } => self.writer.event(context, event),
-            _ => {}
-        }
-    }
-}
-
-impl Recorder<'_, '_> {
-    fn on_sent(
-        &mut self,
-        context: EventContext<'_>,
-        to: Slot,
-        packet: &Packet<'_>,
-        transit: Transit,
-    ) {
+    fn sent(&mut self, context: EventContext<'_>, to: Slot, packet: &Packet<'_>, transit: Transit) {
         let is_watched = self.watches(context) || self.is_watched[to.index()];
         if context.now < self.from
             || self.recording.packets.len() >= MAX_PACKETS << u8::from(is_watched)
@@ -441,25 +312,38 @@ impl Recorder<'_, '_> {
         });
     }
 
-    fn on_lost(&mut self, at: EventContext<'_>, to: Slot, why: Option<DropReason>) {
-        match why {
-            None => self.arrives(at.now, at.slot, to, Fate::Unheard),
-            Some(DropReason::QueueFull) => self.arrives(at.now, at.slot, to, Fate::Overflowed),
-            Some(_) => {}
+    /// Returns whether explanations need an event's line.
+    fn keeps(&mut self, context: EventContext<'_>, event: Event<'_>) -> bool {
+        use consul::Event::{Raft, WriteEnded, WriteStarted};
+        match event {
+            Event::Swim(event) => self.keeps_memberlist(context, event),
+            Event::Serf(step) => self.keeps_serf(context, step),
+            Event::App(step) => self.keeps_app(context, step),
+            Event::Unreadable { .. } => self.watches(context) && self.keeps_drop(context),
+            Event::Refused { .. } => self.keeps_drop(context),
+            Event::Queue(_) => self.watches(context),
+            Event::Stream { step, .. } => {
+                self.watches(context)
+                    || (step.what, step.kind) == (StreamStage::Dial, StreamKind::State)
+            }
+            Event::Program(Record::Event(
+                Raft(raft::Event::Committed(_)) | WriteStarted | WriteEnded(Ok(())),
+                _,
+            )) => context.now >= self.from,
+            Event::Program(_)
+            | Event::Process { .. }
+            | Event::LeaveCalled
+            | Event::NodeFault { .. }
+            | Event::Script { .. }
+            | Event::ScriptContinued { .. }
+            | Event::ScriptEnded { .. } => true,
+            _ => false,
         }
     }
 
-    fn on_unreadable(&mut self, context: EventContext<'_>, from: Source, why: RejectReason) {
-        if let (Source::Packet(_), Some(sender)) = (from, self.delivered) {
-            self.arrives(context.now, sender, context.slot, Fate::Unreadable(why));
-        }
-        if self.watches(context) && self.keeps_drop(context) {
-            self.writer.on_unreadable(context, why);
-        }
-    }
-
-    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
-        let keeps = match *event {
+    fn keeps_memberlist(&mut self, context: EventContext<'_>, event: &swim::Event) -> bool {
+        use swim::Event;
+        match *event {
             Event::BeliefChanged { member, .. }
             | Event::Reaped { member, .. }
             | Event::SuspicionExpired { member, .. }
@@ -476,15 +360,12 @@ impl Recorder<'_, '_> {
             }
             Event::PushPullFailed { .. } | Event::Merged { .. } => self.watches(context),
             _ => false,
-        };
-        if keeps {
-            self.writer.on_swim(context, event);
         }
     }
 
-    fn on_serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
+    fn keeps_serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) -> bool {
         use serf::Event::{Joined, Member, Query, User};
-        let keeps = match step {
+        match step {
             SerfStep::Event(Member { member, .. }) => {
                 self.is_watched[context.slot.index()] && self.subject(context, *member).is_some()
             }
@@ -492,14 +373,11 @@ impl Recorder<'_, '_> {
             SerfStep::Event(User { .. } | Query { .. }) => context.now >= self.from,
             SerfStep::Event(_) | SerfStep::Queue(..) => self.watches(context),
             SerfStep::Clocks(_) | SerfStep::Coordinate(_) => false,
-        };
-        if keeps {
-            self.writer.on_serf(context, step);
         }
     }
 
-    fn on_app(&mut self, context: EventContext<'_>, step: AppStep<'_>) {
-        let keeps = match step {
+    fn keeps_app(&mut self, context: EventContext<'_>, step: AppStep<'_>) -> bool {
+        match step {
             AppStep::Spreads { entry, .. } => {
                 if self.is_watched[context.slot.index()] && !self.spreading.contains(&entry.key) {
                     self.spreading.push(entry.key);
@@ -515,16 +393,44 @@ impl Recorder<'_, '_> {
             }
             AppStep::Queue(_) => self.watches(context),
             _ => true,
-        };
-        if keeps {
-            self.writer.on_app(context, step);
         }
     }
+}
 
-    fn on_program(&mut self, context: EventContext<'_>, record: &Record) {
-        let is_frequent = matches!(record.what, "committed" | "write started" | "write succeeded");
-        if !is_frequent || context.now >= self.from {
-            self.writer.on_program(context, record);
+impl Watch for Recorder<'_> {
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
+
+    fn event(&mut self, context: EventContext<'_>, event: Event<'_>) {
+        let EventContext { now, slot, .. } = context;
+        match event {
+            Event::Sent { to, packet, transit } => self.sent(context, to, packet, transit),
+            Event::Delivered { from, .. } => self.delivered = Some(from),
+            Event::Lost { to, why: None, .. } => self.arrives(now, slot, to, Fate::Unheard),
+            Event::Lost { to, why: Some(DropReason::QueueFull), .. } => {
+                self.arrives(now, slot, to, Fate::Overflowed)
+            }
+            Event::Unreadable { from: Source::Packet(_), why } => {
+                if let Some(sender) = self.delivered {
+                    self.arrives(now, sender, slot, Fate::Unreadable(why));
+                }
+            }
+            Event::ProcessInfo { config, .. } if config != self.recording.config(slot, now.0) => {
+                self.recording.configs.push((now.0, slot, config.clone()));
+            }
+            Event::Network(net) => self.recording.networks.push((now.0, net.clone())),
+            _ => {}
+        }
+        // Finishing early adds lines that the whole run does not have.
+        let Recording { end, plan, .. } = self.recording;
+        if (now.0 < end || end == plan.duration)
+            && self.keeps(context, event)
+            && let Some(line) = self.converter.line(context, event)
+        {
+            let (all, index) = (&mut self.recording.lines, line.body.tag() as usize);
+            all.resize_with(all.len().max(index + 1), Vec::new);
+            all[index].push((slot, line));
         }
     }
 }

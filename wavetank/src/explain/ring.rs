@@ -14,9 +14,14 @@ use super::{
     Kind, Problem, Step, causes,
     evidence::{Blame, script_step, source, time},
     gossip,
-    recording::{Fate, Line, Recording},
+    recording::{Fate, Recording},
+    seen::Seen,
     spread::Journey,
     store::{self, Replication},
+};
+use crate::trace::{
+    Forgets, Learned, Leaves, LineType, PacketDropped, QuorumLossEnded, QuorumLost, Script,
+    ScriptStep, StaleInstance, Started, Stopped, Unhealthy,
 };
 
 causes! {
@@ -37,7 +42,7 @@ causes! {
 
 const CHANGE: Replication = Replication {
     noun: "the ring change",
-    arrival: "learned",
+    arrival: Learned::TAG,
     obstacle: |run, _, journey| {
         let blame = outage(run, journey).or_else(|| congestion(run, journey));
         Some(blame.unwrap_or_else(|| journey.retransmit_limit(run)))
@@ -97,23 +102,27 @@ pub(super) const KINDS: &[Kind] = &[
 ];
 
 /// Returns how far a node's wall clock is ahead at a time, and the event that moved it the most.
-fn offset<'a>(run: &'a Recording<'_>, slot: Slot, at: Nanos) -> (i64, Option<(u64, &'a Line)>) {
+fn offset<'a>(
+    run: &'a Recording<'_>,
+    slot: Slot,
+    at: Nanos,
+) -> (i64, Option<(u64, Seen<'a, Script>)>) {
     let name = run.plan.cluster.name(slot);
-    let steps = run.lines("script", 0..=at).filter_map(|line| {
-        let Action::Clock { offset, .. } = run.entry(line.event())?.action else { return None };
-        let length = line.number("for_ns");
-        let is_on = line.text("what") != "end" && (length == 0 || at < line.time + length);
-        (is_on && line.list("nodes").any(|node| node == name)).then_some((offset, line))
+    let steps = run.lines::<Script>(0..=at).filter_map(|line| {
+        let Action::Clock { offset, .. } = run.entry(line.id())?.action else { return None };
+        let is_on = line.what != ScriptStep::Ends && at < line.end();
+        (is_on && line.acts_on(&name)).then_some((offset, line))
     });
-    let largest = steps.clone().map(|(offset, line)| (offset.unsigned_abs(), line));
-    (steps.map(|step| step.0).sum(), largest.max_by_key(|step| step.0))
+    let steps: Vec<_> = steps.collect();
+    let largest = steps.iter().map(|(offset, line)| (offset.unsigned_abs(), *line));
+    (steps.iter().map(|step| step.0).sum(), largest.max_by_key(|step| step.0))
 }
 
 /// Returns how far one node's wall clock is ahead of another's, and the responsible event.
 fn lead<'a>(
     run: &'a Recording<'_>,
     [ahead, behind]: [(Slot, Nanos); 2],
-) -> Option<(Nanos, &'a Line)> {
+) -> Option<(Nanos, Seen<'a, Script>)> {
     let [a, b] = [ahead, behind].map(|(slot, at)| offset(run, slot, at));
     let script = a.1.into_iter().chain(b.1).max_by_key(|step| step.0)?.1;
     Some((Nanos::try_from(a.0 - b.0).ok().filter(|lead| *lead > 0)?, script))
@@ -160,8 +169,8 @@ fn congestion(run: &Recording<'_>, journey: &Journey<'_>) -> Option<Blame> {
     let writers = || {
         let line = ends
             .into_iter()
-            .find_map(|slot| run.at("packet dropped", slot, period.clone()).next())?;
-        let (slot, at) = (line.slot?, line.time);
+            .find_map(|slot| run.at::<PacketDropped>(slot, period.clone()).next())?;
+        let (slot, at) = (line.slot, line.time);
         let hangs = |other| {
             run.node_fault(other, at..=at).or_else(|| store::block(run, [slot, other], at..=at))
         };
@@ -171,7 +180,7 @@ fn congestion(run: &Recording<'_>, journey: &Journey<'_>) -> Option<Blame> {
             "{} dropped gossip, because all {} `max_concurrent_writes` waited for connections{}",
             line.node(),
             app.max_concurrent_writes,
-            script.map(|line| format!(" to the nodes of `{}`", line.event())).unwrap_or_default()
+            script.map(|line| format!(" to the nodes of `{}`", line.id())).unwrap_or_default()
         );
         Some(
             Blame::new(WRITERS, sentence)
@@ -207,7 +216,7 @@ fn old_heartbeat(
     {
         let sentence = format!(
             "`{}` put the clock of {node} {} ahead of the clock of {name}, so fresh heartbeats exceeded the `heartbeat_timeout` of {}",
-            script.event(),
+            script.id(),
             time(lead),
             time(timeout)
         );
@@ -217,20 +226,20 @@ fn old_heartbeat(
     let silence = since.saturating_sub(timeout.saturating_sub(every))..=since;
     let journey = store::journey(run, "a heartbeat", [slot, observer], silence)?;
     if let Some(mut blame) = outage(run, &journey) {
-        let is_end = |line: &&Line| {
-            line.text("what") == "end" && Some(line.event()) == blame.event.as_deref()
+        let is_end = |line: &Seen<'_, Script>| {
+            line.what == ScriptStep::Ends && Some(line.id()) == blame.event.as_deref()
         };
-        let ended = run.lines("script", *journey.period.start()..=until).rfind(is_end);
+        let ended = run.lines::<Script>(*journey.period.start()..=until).rfind(is_end);
         steps.extend(ended.map(script_step));
         let has_recurred =
-            |end: &Line| run.script(end.event(), until).is_some_and(|l| l.time > end.time);
+            |end: &Seen<'_, Script>| run.script(end.id(), until).is_some_and(|l| l.time > end.time);
         if let Some(ended) =
             ended.filter(|end| dead.is_some() && until > end.time + timeout && !has_recurred(end))
         {
             blame.cause = gossip::NO_RECONNECT;
             blame.sentence = format!(
                 "{node} dropped {name} from memberlist during `{}`, and did not contact it again when that ended",
-                ended.event()
+                ended.id()
             );
         } else {
             blame.sentence += &format!(
@@ -253,29 +262,26 @@ fn old_heartbeat(
 
 fn unhealthy(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let name = problem.subject.as_str();
-    let begins = |line: &Line| line.time.saturating_sub(line.number("after_ns"));
-    let all = run.about("instance held unhealthy", name, problem.from_ns..=run.end);
+    let begins = |line: &Seen<'_, Unhealthy>| line.time.saturating_sub(line.after_ns);
+    let all = run.about::<Unhealthy>(name, problem.from_ns..=run.end);
     let line = all.min_by_key(|line| begins(line).abs_diff(problem.from_ns))?;
-    steps.push(
-        line.step(format!("Has listed {name} as unhealthy for {}", time(line.number("after_ns")))),
-    );
-    old_heartbeat(run, name, line.slot?, begins(line)..=line.time, steps)
+    steps.push(line.step(format!("Has listed {name} as unhealthy for {}", time(line.after_ns))));
+    old_heartbeat(run, name, line.slot, begins(&line)..=line.time, steps)
 }
 
 /// Returns whether a `started` line belongs to a restart with `instance_id: new`.
-fn is_new_instance(run: &Recording<'_>, started: &Line) -> bool {
-    let script =
-        started.slot.and_then(|slot| run.script_on(slot, started.time, Action::starts_processes));
-    script.and_then(|line| run.entry(line.event())).is_some_and(|entry| {
+fn is_new_instance(run: &Recording<'_>, started: Seen<'_, Started>) -> bool {
+    let script = run.script_on(started.slot, started.time, Action::starts_processes);
+    script.and_then(|line| run.entry(line.id())).is_some_and(|entry| {
         matches!(&entry.action, Action::Restart { options, .. } | Action::RollingRestart { options, .. } if options.new_instance)
     })
 }
 
 /// Returns the line at which the last process of an instance stopped, if it has none at a time. An
 /// instance can outlive the name of its first process.
-fn stopped<'a>(run: &'a Recording<'_>, name: &str, at: Nanos) -> Option<&'a Line> {
-    let last = run.lines("stopped", 0..=at).rfind(|line| line.node() == name)?;
-    match run.at("started", last.slot?, last.time..=at).next() {
+fn stopped<'a>(run: &'a Recording<'_>, name: &str, at: Nanos) -> Option<Seen<'a, Stopped>> {
+    let last = run.lines::<Stopped>(0..=at).rfind(|line| line.node() == name)?;
+    match run.at::<Started>(last.slot, last.time..=at).next() {
         Some(next) if next.node() == name => None,
         Some(next) if !is_new_instance(run, next) => stopped(run, next.node(), at),
         _ => Some(last),
@@ -283,16 +289,16 @@ fn stopped<'a>(run: &'a Recording<'_>, name: &str, at: Nanos) -> Option<&'a Line
 }
 
 /// Returns the line at which a stopped process began its graceful leave.
-fn leave<'a>(run: &'a Recording<'_>, stopped: &Line) -> Option<&'a Line> {
-    let born = run.at("started", stopped.slot?, 0..=stopped.time.saturating_sub(1)).next_back();
-    run.at("leaves", stopped.slot?, born.map_or(0, |line| line.time)..=stopped.time).next()
+fn leave<'a>(run: &'a Recording<'_>, stopped: Seen<'_, Stopped>) -> Option<Seen<'a, Leaves>> {
+    let born = run.born(stopped.slot, stopped.time.saturating_sub(1));
+    run.at::<Leaves>(stopped.slot, born.unwrap_or(0)..=stopped.time).next()
 }
 
 /// Blames the restart or setting that left the instance of a stopped process in the ring.
-fn left_behind(run: &Recording<'_>, stopped: &Line, until: Nanos) -> Option<Blame> {
-    let (name, slot, stop) = (stopped.node(), stopped.slot?, run.stop(stopped));
-    let successor = run.at("started", slot, stopped.time..=until).next();
-    if let Some(line) = successor.filter(|line| is_new_instance(run, line)) {
+fn left_behind(run: &Recording<'_>, stopped: Seen<'_, Stopped>, until: Nanos) -> Option<Blame> {
+    let (name, slot, stop) = (stopped.node(), stopped.slot, run.stop(stopped));
+    let successor = run.at::<Started>(slot, stopped.time..=until).next();
+    if let Some(line) = successor.filter(|line| is_new_instance(run, *line)) {
         let script = run.script_on(slot, line.time, Action::starts_processes);
         let sentence = format!(
             "{} registered {} as a new instance, and {name} never unregistered",
@@ -314,37 +320,35 @@ fn left_behind(run: &Recording<'_>, stopped: &Line, until: Nanos) -> Option<Blam
 /// Explains why the instance of a stopped process is still in a node's ring at the end of the run.
 fn leftover(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let name = problem.subject.as_str();
-    let kept = run.about("instance of a gone process", name, 0..=run.end).next()?;
-    let (observer, stopped) = (kept.slot?, stopped(run, name, run.end)?);
-    let (slot, app) = (stopped.slot?, run.config(observer, run.end).app?);
+    let kept = run.about::<StaleInstance>(name, 0..=run.end).next()?;
+    let (observer, stopped) = (kept.slot, stopped(run, name, run.end)?);
+    let (slot, app) = (stopped.slot, run.config(observer, run.end).app?);
     let stop = run.stop(stopped);
     steps.extend(stop.steps.iter().cloned());
-    steps.push(
-        kept.step(format!("Still lists {name}, with a heartbeat from {}", kept.text("heartbeat"))),
-    );
+    steps.push(kept.step(format!("Still lists {name}, with a heartbeat from {}", kept.heartbeat)));
     let future = |remover, at| {
         let (lead, script) = lead(run, [(slot, stopped.time), (remover, at)])?;
         let sentence = format!(
             "`{}` put the heartbeats of {name} {} ahead of the clock of {}, and only a later timestamp removes an instance",
-            script.event(),
+            script.id(),
             time(lead),
             run.name(remover, at)
         );
         Some(Blame::new(FUTURE, sentence).by(Some(script)))
     };
-    let forget = run.about("forgets", name, stopped.time..=run.end).next_back();
+    let forget = run.about::<Forgets>(name, stopped.time..=run.end).next_back();
     // The dates are in a format that sorts by time.
-    if let Some(line) = forget.filter(|line| line.text("heartbeat") > line.text("tombstone")) {
-        steps.push(line.step(format!(
-            "Forgets {name} without effect: its clock says {}",
-            line.text("tombstone")
-        )));
-        return future(line.slot?, line.time);
+    if let Some(line) = forget.filter(|line| line.heartbeat > line.tombstone) {
+        steps.push(
+            line.step(format!("Forgets {name} without effect: its clock says {}", line.tombstone)),
+        );
+        return future(line.slot, line.time);
     }
     let unregisters = run.config(slot, stopped.time).app?.unregister;
-    if let Some(removal) = forget.or(leave(run, stopped).filter(|_| unregisters)) {
+    let unregistered = leave(run, stopped).filter(|_| unregisters);
+    if let Some(removal) = forget.map(Seen::any).or(unregistered.map(Seen::any)) {
         steps.push(removal.step(format!("Writes a tombstone for {name}")));
-        let (origin, since) = (removal.slot?, removal.time);
+        let (origin, since) = (removal.slot, removal.time);
         let expiry = if app.left_ingesters_timeout == 0 {
             run.end
         } else {
@@ -417,20 +421,20 @@ fn leftover(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Op
 /// Explains why a node's ring had too few healthy instances for some writes.
 fn quorum(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (name, since) = (problem.subject.as_str(), problem.from_ns);
-    let mut losses = run.lines("quorum lost", since..=run.end);
-    let lost =
-        losses.find(|l| l.number("since_ns") == since && (l.is_about(name) || l.node() == name))?;
-    let (observer, app) = (lost.slot?, run.config(lost.slot?, since).app?);
-    let ended = run.at("quorum loss ended", observer, lost.time..=run.end).next();
+    let mut losses = run.lines::<QuorumLost>(since..=run.end);
+    let is_about = |line: &QuorumLost| line.about.as_deref() == Some(name);
+    let lost = losses.find(|l| l.since_ns == since && (is_about(l) || l.node() == name))?;
+    let (observer, app) = (lost.slot, run.config(lost.slot, since).app?);
+    let ended = run.at::<QuorumLossEnded>(observer, lost.time..=run.end).next();
     steps.push(lost.step(format!("Has had no write quorum since {}", time(since))));
     let recovered = ended.filter(|line| run.stopped(observer, line.time).is_none());
     steps.extend(recovered.map(|line| line.step("Has a write quorum again")));
     let down = run
-        .lines("stopped", 0..=since)
+        .lines::<Stopped>(0..=since)
         .rev()
         .filter(|line| stopped(run, line.node(), since).is_some_and(|last| last.time == line.time));
     steps.extend(down.take(3).map(|line| line.step("Stops")));
-    if !lost.is_about(name) {
+    if !is_about(&lost) {
         let sentence = format!(
             "The ring of {name} has too few instances for `replication_factor: {}`",
             app.replication_factor
@@ -442,10 +446,10 @@ fn quorum(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Opti
     // An instance is unhealthy from the start of its leave, and until its first heartbeat after a restart.
     let (slot, until) = (run.slot(name)?, ended.map_or(run.end, |line| line.time));
     let recent = since.saturating_sub(app.heartbeat_timeout)..=since;
-    let leaves = run.at("leaves", slot, recent.clone()).next_back();
+    let leaves = run.at::<Leaves>(slot, recent.clone()).next_back();
     let stop = stopped(run, name, since)
-        .or_else(|| run.at("stopped", slot, leaves?.time..=run.end).next())
-        .or_else(|| run.at("stopped", slot, recent).next_back());
+        .or_else(|| run.at::<Stopped>(slot, leaves?.time..=run.end).next())
+        .or_else(|| run.at::<Stopped>(slot, recent).next_back());
     let Some(stop) = stop else { return old_heartbeat(run, name, observer, since..=until, steps) };
     let is_restarted = |blame: &Blame| blame.cause == NO_UNREGISTER && until < run.plan.duration;
     left_behind(run, stop, until).filter(|blame| !is_restarted(blame)).or_else(|| {

@@ -6,8 +6,11 @@
 
 use std::ops::RangeInclusive;
 
-use wavetank_applications::{Config, app};
-use wavetank_protocol::{Nanos, formulas::retransmit_limit, message::MessageKind};
+use wavetank_applications::{
+    Config,
+    app::{self, ReceivedVia},
+};
+use wavetank_protocol::{Nanos, formulas::retransmit_limit, message::MessageKind, swim::Via};
 use wavetank_sim_core::{
     Slot,
     expectation::Deadline,
@@ -18,7 +21,11 @@ use super::{
     Kind, Problem, Step, causes,
     evidence::{Blame, UNCLEAR, Votes, script_step, source, time},
     gossip, joins,
-    recording::{Datagram, Fate, Gossip, Line, Recording},
+    recording::{Datagram, Fate, Gossip, Recording},
+};
+use crate::trace::{
+    BroadcastsPruned, HandoffDropped, Joined, Learned, LineType, MemberState, MessageDropped,
+    Query, Queue, QueuePruned, Script, ScriptStep, SerfVia, Spreads, Started, State, UserEvent,
 };
 
 causes! {
@@ -175,18 +182,18 @@ impl Journey<'_> {
     /// Blames a queue that dropped messages on the receiver or the origin.
     fn drops(&self, run: &Recording<'_>) -> Option<Blame> {
         let queues = [
-            ("handoff dropped", self.receiver, "handoff_queue_depth"),
-            ("message dropped", self.receiver, "handling_queue"),
-            ("queue pruned", self.origin, "max_queue_depth"),
-            ("broadcasts pruned", self.origin, "max_broadcasts"),
+            (HandoffDropped::TAG, self.receiver, "handoff_queue_depth"),
+            (MessageDropped::TAG, self.receiver, "handling_queue"),
+            (QueuePruned::TAG, self.origin, "max_queue_depth"),
+            (BroadcastsPruned::TAG, self.origin, "max_broadcasts"),
         ];
-        let first = |(what, slot, setting)| {
-            Some((run.at(what, slot, self.period.clone()).next()?, setting))
+        let first = |(tag, slot, setting)| {
+            Some((run.tagged(tag, Some(slot), self.period.clone()).next()?, setting))
         };
         let (line, setting) = queues.into_iter().find_map(first)?;
-        let slow = run.node_fault(line.slot?, line.time..=line.time);
+        let slow = run.node_fault(line.slot, line.time..=line.time);
         let script = slow.and_then(|blame| run.script(&blame.event?, line.time));
-        let why = script.map(|line| format!(" during `{}`", line.event())).unwrap_or_default();
+        let why = script.map(|line| format!(" during `{}`", line.id())).unwrap_or_default();
         let sentence = format!(
             "{} dropped messages{why}, because its queue had reached `{setting}`",
             line.node()
@@ -202,12 +209,12 @@ impl Journey<'_> {
     pub fn backlog(&self, run: &Recording<'_>) -> Option<Blame> {
         let (&since, &until) = (self.period.start(), self.period.end());
         let lines = [self.origin, self.receiver].map(|slot| {
-            let before = run.at("queue", slot, 0..=since).next_back();
-            before.into_iter().chain(run.at("queue", slot, since..=until))
+            let before = run.at::<Queue>(slot, 0..=since).next_back();
+            before.into_iter().chain(run.at::<Queue>(slot, since..=until))
         });
-        let line = lines.into_iter().flatten().max_by_key(|line| line.number("depth"))?;
+        let line = lines.into_iter().flatten().max_by_key(|line| line.depth)?;
         let fullest = run.packets(self.period.clone()).map(|packet| packet.count).max()?;
-        let (config, depth) = (run.config(line.slot?, line.time), line.number("depth"));
+        let (config, depth) = (run.config(line.slot, line.time), u64::from(line.depth));
         let round = u64::from(fullest * config.gossip_nodes);
         if round == 0 || depth <= round {
             return None;
@@ -215,8 +222,8 @@ impl Journey<'_> {
         // The load comes from the timeline event that has recently touched the most nodes.
         let recent = line.time.saturating_sub(10 * (until - since))..=line.time;
         let load = |id: &str| {
-            let own = run.lines("script", recent.clone()).filter(|line| line.event() == id);
-            own.map(|line| line.list("nodes").count() as u64).sum::<u64>()
+            let own = run.lines::<Script>(recent.clone()).filter(|line| line.id() == id);
+            own.map(|line| line.nodes.len() as u64).sum::<u64>()
         };
         let sources = run.plan.timeline.iter().filter(|entry| !entry.action.is_condition());
         let busiest =
@@ -242,12 +249,12 @@ pub(super) fn explain(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<St
 
 fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (name, until) = (problem.subject.as_str(), problem.until_ns.unwrap_or(run.end));
-    let started = run.lines("started", 0..=problem.from_ns).rfind(|line| line.node() == name);
-    let origin = started.and_then(|line| line.slot).or_else(|| run.slot(name))?;
-    let mut scripts = run.lines("script", 0..=problem.from_ns);
-    let script = scripts
-        .rfind(|line| line.text("event") == problem.occurrence && line.text("what") != "end");
-    let action = script.and_then(|line| run.entry(line.event())).map(|entry| &entry.action);
+    let started = run.lines::<Started>(0..=problem.from_ns).rfind(|line| line.node() == name);
+    let origin = started.map(|line| line.slot).or_else(|| run.slot(name))?;
+    let mut scripts = run.lines::<Script>(0..=problem.from_ns);
+    let script =
+        scripts.rfind(|line| line.event == problem.occurrence && line.what != ScriptStep::Ends);
+    let action = script.and_then(|line| run.entry(line.id())).map(|entry| &entry.action);
     if matches!(action, Some(Action::Crash { .. })) {
         return Some(gossip::detection(run, problem, steps));
     }
@@ -255,66 +262,61 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     let config = run.config(origin, since);
     steps.extend(script.map(script_step));
 
-    let own = |what| run.at(what, origin, since..=until).find(|line| line.text("via") == "own");
-    let all = |what, key, from: &Line| -> Vec<&Line> {
-        let is_same = |line: &&Line| line.number(key) == from.number(key);
-        let is_as_new = |line: &&Line| line.number("version") >= from.number("version");
-        run.lines(what, since..=until).filter(is_same).filter(is_as_new).collect()
-    };
     let (subject, mut mult) = (run.subject(name)?, (config.retransmit_mult, "retransmit_mult"));
     let is_update = |gossip: &Gossip| matches!(*gossip, Gossip::Member(kind, about, _) if about == subject && kind != MessageKind::Suspect);
-    let spreads =
-        run.at("spreads", origin, since..=until).find(|l| l.text("event") == problem.occurrence);
-    let (noun, arrivals, copy) = match (problem.metric.split('.').next()?, spreads) {
-        (_, Some(line)) => {
-            let app = config.app?;
-            mult = app_mult(app, config);
-            ("the message", all("learned", "number", line), None)
+    let spreads = run.at::<Spreads>(origin, since..=until).find(|l| l.event == problem.occurrence);
+    // Each arrival is a line, and whether it came by a push/pull sync.
+    let (noun, arrivals, copy): (_, Vec<_>, _) = match (problem.metric.split('.').next()?, spreads)
+    {
+        (_, Some(sent)) => {
+            mult = app_mult(config.app?, config);
+            let all = run.lines::<Learned>(since..=until);
+            let all = all.filter(|line| line.number == sent.number && line.version >= sent.version);
+            ("the message", all.map(|l| (l.any(), l.via == ReceivedVia::PushPull)).collect(), None)
         }
         ("event", _) => {
-            let line = own("user event")?;
-            (
-                "the event",
-                all("user event", "ltime", line),
-                Some(Gossip::Event(line.number("ltime"))),
-            )
+            let own = run.at::<UserEvent>(origin, since..=until).find(|l| l.via == SerfVia::Own)?;
+            let all = run.lines::<UserEvent>(since..=until).filter(|l| l.ltime == own.ltime);
+            let all = all.map(|line| (line.any(), line.via == SerfVia::PushPull));
+            ("the event", all.collect(), Some(Gossip::Event(own.ltime)))
         }
         ("query", _) => {
-            let line = own("query")?;
-            ("the query", all("query", "ltime", line), Some(Gossip::Query(line.number("ltime"))))
+            let own = run.at::<Query>(origin, since..=until).find(|l| l.via == SerfVia::Own)?;
+            let all = run.lines::<Query>(since..=until).filter(|l| l.ltime == own.ltime);
+            let all = all.map(|line| (line.any(), line.via == SerfVia::PushPull));
+            ("the query", all.collect(), Some(Gossip::Query(own.ltime)))
         }
         _ => {
-            let changes = run.about("state", name, since..=until);
             let is_leaving = matches!(action, Some(Action::Leave { .. }));
-            let is_change = |line: &&Line| {
-                (line.text("new") == "alive") != is_leaving && line.text("new") != "suspect"
-            };
-            ("the update", changes.filter(is_change).collect(), None)
+            let all = run.about::<State>(name, since..=until).filter(|line| {
+                (line.new == MemberState::Alive) != is_leaving && line.new != MemberState::Suspect
+            });
+            ("the update", all.map(|l| (l.any(), l.via == Some(Via::PushPull))).collect(), None)
         }
     };
-    let mut firsts: Vec<&Line> = Vec::new();
+    let mut firsts = Vec::new();
     let mut has_arrived = vec![false; run.plan.cluster.slots() as usize];
-    for line in arrivals.into_iter().filter(|line| line.slot != Some(origin)) {
-        firsts.extend(
-            (!std::mem::replace(&mut has_arrived[line.slot?.index()], true)).then_some(line),
-        );
+    for (line, is_sync) in arrivals.into_iter().filter(|(line, _)| line.slot != origin) {
+        if !std::mem::replace(&mut has_arrived[line.slot.index()], true) {
+            firsts.push((line, is_sync));
+        }
     }
     let observers = || problem.observers.iter().filter_map(|name| run.slot(name));
-    let arrival_at = |slot| firsts.iter().find(|line| line.slot == Some(slot));
+    let arrival_at = |slot| firsts.iter().find(|(line, _)| line.slot == slot);
     let receiver =
-        observers().take(3).max_by_key(|slot| arrival_at(*slot).map_or(Nanos::MAX, |l| l.time));
-    let receiver = receiver.or_else(|| firsts.last()?.slot)?;
+        observers().take(3).max_by_key(|slot| arrival_at(*slot).map_or(Nanos::MAX, |l| l.0.time));
+    let receiver = receiver.or_else(|| Some(firsts.last()?.0.slot))?;
     let arrival = arrival_at(receiver);
 
     let due = since + Deadline::gossip(config, mult.0, run.plan.cluster.slots()).due;
-    let is_overdue = arrival.is_none_or(|line| line.time > due);
-    let in_time = &firsts[..firsts.partition_point(|line| line.time <= due)];
-    if let Some(last) = in_time.iter().rfind(|line| line.slot != Some(receiver)) {
-        let count = in_time.partition_point(|line| line.time <= last.time);
+    let is_overdue = arrival.is_none_or(|(line, _)| line.time > due);
+    let in_time = &firsts[..firsts.partition_point(|(line, _)| line.time <= due)];
+    if let Some((last, _)) = in_time.iter().rfind(|(line, _)| line.slot != receiver) {
+        let count = in_time.partition_point(|(line, _)| line.time <= last.time);
         steps.push(last.step(format!("Receives {noun} (reached so far: {count})")));
     }
-    steps.extend(arrival.map(|line| {
-        let route = if line.text("via") == "push/pull" { "a push/pull sync" } else { "gossip" };
+    steps.extend(arrival.map(|&(line, is_sync)| {
+        let route = if is_sync { "a push/pull sync" } else { "gossip" };
         line.step(format!("Receives {noun} by {route}, after {}", time(line.time - since)))
     }));
 
@@ -324,11 +326,10 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
         (None, None) => Some(&is_update),
         (None, Some(_)) => None,
     };
-    let period =
-        since..=arrival.map_or(until, |line| line.time.saturating_sub(1)).min(due).max(since);
+    let period = since..=arrival.map_or(until, |l| l.0.time.saturating_sub(1)).min(due).max(since);
     let journey = Journey { noun, origin, receiver, period, is_copy, mult };
     let is_update = copy.is_none() && spreads.is_none();
-    let join = || joins::failed_join(run, run.at("joined", origin, since..=until).next()?);
+    let join = || joins::failed_join(run, run.at::<Joined>(origin, since..=until).next()?);
     if let Some(blame) = run.identity_fault(name, since..=due).or_else(join).filter(|_| is_update) {
         return Some(blame);
     }

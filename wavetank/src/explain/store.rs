@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use wavetank_applications::app::ReceivedVia;
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::{
     Slot,
@@ -13,8 +14,12 @@ use super::{
     Problem, Step,
     evidence::{Blame, Votes, script_step, time},
     gossip,
-    recording::{Fate, Line, Recording},
+    recording::{Fate, Recording},
+    seen::Seen,
     spread::{self, Journey},
+};
+use crate::trace::{
+    Body, Forgets, Joined, LateLogEntry, Learned, MemberState, Spreads, State, Tag, Word,
 };
 
 /// The number of times in a period at which the network is inspected.
@@ -107,19 +112,21 @@ pub(super) fn dead<'a>(
     slot: Slot,
     name: &'a str,
     at: Nanos,
-) -> Option<&'a Line> {
-    let born = run.at("started", slot, 0..=at).next_back().map_or(0, |line| line.time);
-    let mut states = run.about("state", name, born..=at).filter(|line| line.slot == Some(slot));
-    states
-        .rfind(|line| line.text("new") != "unknown")
-        .filter(|line| matches!(line.text("new"), "dead" | "left"))
+) -> Option<Seen<'a, State>> {
+    let born = run.born(slot, at).unwrap_or(0);
+    let mut states = run.about::<State>(name, born..=at).filter(|line| line.slot == slot);
+    states.rfind(|line| line.new != MemberState::Unknown).filter(gossip::is_dead)
 }
 
 /// Explains why a node marked a member dead.
-pub(super) fn death(run: &Recording<'_>, dead: &Line, steps: &mut Vec<Step>) -> Option<Blame> {
-    let (name, at) = (dead.text("about"), dead.time);
-    steps.push(dead.step(format!("Marks {name} {}", dead.text("new"))));
-    block(run, [run.slot(name)?, dead.slot?], at..=at).or_else(|| {
+pub(super) fn death(
+    run: &Recording<'_>,
+    dead: Seen<'_, State>,
+    steps: &mut Vec<Step>,
+) -> Option<Blame> {
+    let (name, at) = (&*dead.about, dead.time);
+    steps.push(dead.step(format!("Marks {name} {}", dead.new.word())));
+    block(run, [run.slot(name)?, dead.slot], at..=at).or_else(|| {
         let question = super::view(0, dead.node(), name, at);
         let mut blame = (gossip::VIEW.explain)(run, &question, &mut Vec::new());
         blame.steps.truncate(4);
@@ -130,21 +137,25 @@ pub(super) fn death(run: &Recording<'_>, dead: &Line, steps: &mut Vec<Step>) -> 
 }
 
 /// Returns the first join of a node's current process, if none of its joins has reached a node.
-pub(super) fn failed_join<'a>(run: &'a Recording<'_>, slot: Slot, at: Nanos) -> Option<&'a Line> {
-    let born = run.at("started", slot, 0..=at).next_back()?.time;
-    let mut joins = run.at("joined", slot, born..=at).peekable();
+pub(super) fn failed_join<'a>(
+    run: &'a Recording<'_>,
+    slot: Slot,
+    at: Nanos,
+) -> Option<Seen<'a, Joined>> {
+    let born = run.born(slot, at)?;
+    let mut joins = run.at::<Joined>(slot, born..=at).peekable();
     let first = *joins.peek()?;
-    joins.all(|line| line.number("successes") == 0).then_some(first)
+    joins.all(|line| line.successes == 0).then_some(first)
 }
 
 /// How an application replicates the entries that the timeline creates.
 pub(super) struct Replication {
     /// What an entry is, as in `the silence`.
     pub noun: &'static str,
-    /// The [`Line::what`] of its arrival.
-    pub arrival: &'static str,
+    /// The type of the lines that show its arrival: [`Learned`] or [`Endpoint`].
+    pub arrival: Tag,
     /// Returns what kept an entry from its receiver. The second argument is the entry's `spreads` line.
-    pub obstacle: fn(&Recording<'_>, &Line, &Journey<'_>) -> Option<Blame>,
+    pub obstacle: fn(&Recording<'_>, Seen<'_, Spreads>, &Journey<'_>) -> Option<Blame>,
 }
 
 impl Replication {
@@ -157,29 +168,30 @@ impl Replication {
     ) -> Option<Blame> {
         let (name, noun) = (problem.subject.as_str(), self.noun);
         // A `forget` is about the instance, but starts on another node.
-        let is_own = |line: &&Line| {
+        let is_own = |line: &Seen<'_, Spreads>| {
             let forgets =
-                || run.about("forgets", name, line.time..=line.time).any(|l| l.slot == line.slot);
-            line.text("event") == problem.occurrence && (line.node() == name || forgets())
+                || run.about::<Forgets>(name, line.time..=line.time).any(|l| l.slot == line.slot);
+            line.event == problem.occurrence && (line.node() == name || forgets())
         };
-        let created = run.lines("spreads", 0..=problem.from_ns).rfind(is_own)?;
-        let (origin, since) = (created.slot?, problem.from_ns);
-        let is_same = |line: &&Line| {
-            line.number("number") == created.number("number")
-                && line.number("version") >= created.number("version")
-                && line.slot != created.slot
+        let created = run.lines::<Spreads>(0..=problem.from_ns).rfind(is_own)?;
+        let (origin, since) = (created.slot, problem.from_ns);
+        let is_same = |line: &Seen<'_>| match line.fields {
+            _ if line.slot == created.slot => false,
+            Body::Learned(own) => own.number == created.number && own.version >= created.version,
+            Body::Endpoint(own) => own.number == created.number,
+            _ => false,
         };
         let until = problem.until_ns.unwrap_or(run.end);
-        let arrivals = || run.lines(self.arrival, since..=until).filter(is_same);
-        let arrival_at = |slot| arrivals().find(|line| line.slot == Some(slot));
+        let arrivals = || run.tagged(self.arrival, None, since..=until).filter(is_same);
+        let arrival_at = |slot| arrivals().find(|line| line.slot == slot);
         let observers = problem.observers.iter().take(3).filter_map(|name| run.slot(name));
         let receiver =
             observers.max_by_key(|slot| arrival_at(*slot).map_or(Nanos::MAX, |l| l.time));
-        let receiver = receiver.or_else(|| arrivals().next_back()?.slot)?;
+        let receiver = receiver.or_else(|| Some(arrivals().next_back()?.slot))?;
         let arrival = arrival_at(receiver);
-        steps.extend(run.script(created.event(), created.time).map(script_step));
+        steps.extend(run.script(created.id(), created.time).map(script_step));
         steps.push(created.step(format!("Publishes {noun}")));
-        let first = arrivals().next().filter(|line| line.slot != Some(receiver));
+        let first = arrivals().next().filter(|line| line.slot != receiver);
         steps.extend(first.into_iter().chain(arrival).map(|line| arrival_step(line, noun, since)));
 
         let due = since + due(run.plan);
@@ -196,8 +208,14 @@ impl Replication {
 }
 
 /// Describes the arrival of an entry that was written at `since`.
-pub(super) fn arrival_step(line: &Line, noun: &str, since: Nanos) -> Step {
-    let route = if line.text("via") == "push/pull" { " by a push/pull sync" } else { "" };
+pub(super) fn arrival_step(line: Seen<'_>, noun: &str, since: Nanos) -> Step {
+    let via = match line.fields {
+        Body::Learned(Learned { via, .. }) | Body::LateLogEntry(LateLogEntry { via, .. }) => {
+            Some(*via)
+        }
+        _ => None,
+    };
+    let route = if via == Some(ReceivedVia::PushPull) { " by a push/pull sync" } else { "" };
     line.step(format!("Receives {noun}{route}, after {}", time(line.time.saturating_sub(since))))
 }
 

@@ -19,10 +19,10 @@ use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
     Slot,
     plan::{Action, Candidates, Plan, Selector, SerfAction, Start},
-    watch::{self, AppStep, Detail, EventContext, SerfStep, Severity, Watch},
+    watch::{self, AppStep, Detail, EventContext, SerfStep, Watch},
 };
 
-use super::{memberlist::MemberlistLog, notifications::Notifications};
+use super::{consul, memberlist::MemberlistLog, notifications::Notifications};
 
 /// The level of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -390,14 +390,11 @@ impl Watch for Log<'_> {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Program(record) => {
-                let Some((severity, text)) = &record.log else { return };
-                let level = match severity {
-                    Severity::Info => Level::Info,
-                    Severity::Warning => Level::Warn,
-                    Severity::Error => Level::Err,
-                };
-                if context.slot == self.slot {
-                    self.write(context.now, level, text.clone());
+                if context.slot == self.slot
+                    && let Some((level, text)) =
+                        consul::log_line(&self.plan.cluster, context, record)
+                {
+                    self.write(context.now, level, text);
                 }
             }
             watch::Event::App(step) => {

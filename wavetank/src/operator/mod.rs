@@ -5,6 +5,7 @@
 //! name and tags by key, whereas the upstream order is random.
 
 mod catalog;
+mod consul;
 mod failures;
 mod log;
 mod memberlist;

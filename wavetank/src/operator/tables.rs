@@ -1,6 +1,6 @@
 //! The tables that the commands of an agent print (serf 13.1).
 
-use crate::trace::{date, status_name};
+use crate::trace::{MemberState, Word, date};
 use wavetank_applications::app::{
     Entry,
     quorum::required_replicas,
@@ -44,7 +44,7 @@ pub(super) fn members(sim: &Simulation<'_>, slot: Slot, port: u16) -> Vec<String
     let interner = sim.lan().interner();
     let rows = (0..interner.member_count()).map(MemberId).filter_map(|member| {
         let belief = sim.lan().belief(slot, member)?;
-        let status = status_name(belief.status).to_owned();
+        let status = MemberState::from(belief.status).word().to_owned();
         Some(row(interner, port, member, belief.attributes, status, |_| String::new()))
     });
     table(rows.collect())

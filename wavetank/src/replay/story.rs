@@ -1,40 +1,59 @@
 //! Tells what happens to Consul's services and locks, one line per event.
 
-use wavetank_protocol::{Nanos, Time};
+use wavetank_protocol::Nanos;
 use wavetank_reports::replay::{LockHistory, ReplayedEntry};
 use wavetank_sim_core::{
     Slot,
-    plan::{Action, Plan},
-    watch::Record,
+    plan::{Action, Cluster, Plan},
+    watch::{EventContext, Record},
 };
+
+use crate::trace::{Body, Listing, agent_body};
 
 /// The maximum number of lines from the agents, and the maximum number in total.
 const MAX_LINES: usize = 500;
 
-/// The agents' events that become lines.
-#[derive(Debug, Default)]
-pub(super) struct Story(Vec<(Nanos, Slot, Record)>);
+/// The lines about the agents' events.
+#[derive(Debug)]
+pub(super) struct Story {
+    cluster: Cluster,
+    lines: Vec<(Nanos, String)>,
+}
 
 /// Returns the line for an event on `node`, or `None` if the event is not part of the story.
-fn line(record: &Record, node: &str) -> Option<String> {
-    let [service, lock, about, reason] =
-        ["service", "lock", "about", "reason"].map(|key| record.get(key));
-    Some(match record.what {
-        "check changed" => format!("The check of {service} on {node} is {}", record.get("status")),
-        "instance unlisted" => format!("{service} on {about} is dropped from DNS"),
-        "instance listed" => format!("{service} on {about} is added to DNS"),
-        "instance deregistered" => format!("{service} on {about} is removed from the catalog"),
-        "lock acquired" => format!("{node} acquires lock {lock}"),
-        "lock freed" => format!("Consul frees lock {lock}, which {about} held ({reason})"),
-        "lock lost" => format!("{node} notices that it has lost lock {lock}"),
+fn line(body: Body, node: &str) -> Option<String> {
+    Some(match body {
+        Body::CheckChanged(l) => {
+            format!("The check of {} on {node} is {}", l.service, l.status.name())
+        }
+        Body::Instance(l) => {
+            let change = match l.what {
+                Listing::Unlisted => "dropped from DNS",
+                Listing::Listed => "added to DNS",
+                Listing::Deregistered => "removed from the catalog",
+            };
+            format!("{} on {} is {change}", l.service, l.about)
+        }
+        Body::LockAcquired(l) => format!("{node} acquires lock {}", l.lock),
+        Body::LockFreed(l) => {
+            format!("Consul frees lock {}, which {} held ({})", l.lock, l.about, l.reason.name())
+        }
+        Body::LockLost(l) => format!("{node} notices that it has lost lock {}", l.lock),
         _ => return None,
     })
 }
 
 impl Story {
-    pub fn record(&mut self, now: Time, slot: Slot, record: &Record) {
-        if self.0.len() <= MAX_LINES && line(record, "").is_some() {
-            self.0.push((now.since_start(), slot, record.clone()));
+    pub fn new(plan: &Plan) -> Self {
+        Self { cluster: plan.cluster.clone(), lines: Vec::new() }
+    }
+
+    pub fn record(&mut self, context: EventContext<'_>, record: &Record) {
+        if self.lines.len() <= MAX_LINES
+            && let Some(body) = agent_body(&self.cluster, context, record)
+            && let Some(text) = line(body, &self.cluster.name(context.slot))
+        {
+            self.lines.push((context.now.since_start(), text));
         }
     }
 
@@ -47,9 +66,7 @@ impl Story {
     ) -> Vec<(Nanos, String)> {
         let mut lines: Vec<_> =
             entries.iter().filter_map(|entry| Some((entry.at_ns, action(plan, entry)?))).collect();
-        lines.extend(self.0.iter().filter_map(|(time, slot, record)| {
-            Some((*time, line(record, &plan.cluster.name(*slot))?))
-        }));
+        lines.extend_from_slice(&self.lines);
         for pair in locks.iter().flat_map(|locks| locks.overlaps.windows(2)) {
             let text = match pair[1].1 {
                 0.0 => "No lock has two holders anymore",

@@ -1,14 +1,15 @@
 //! Traces a run's events as JSON Lines. See `docs/trace.md` for the line kinds and their keys.
 //!
+//! `line.rs` defines the format as types, and `convert.rs` turns the simulator's events into lines.
 //! Lines are streamed as events occur. Only [`run`] buffers them in memory. Every metric in
 //! `docs/metrics.md` can be recomputed from a trace, which `tests/src/recount` verifies.
 
-mod app;
+mod convert;
 mod date;
-mod definitions;
+mod header;
+mod line;
 mod network;
-mod serf;
-mod settings;
+mod value;
 mod writer;
 
 use std::cell::Cell;
@@ -16,9 +17,11 @@ use std::cell::Cell;
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, plan::Plan};
 
+pub(crate) use convert::{Converter, agent_body};
 pub(crate) use date::date;
+pub(crate) use line::*;
+pub(crate) use value::{Field, Name, Spaced};
 pub use writer::TraceWriter;
-pub(crate) use writer::status_name;
 
 /// The kind of a trace line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,10 +108,18 @@ impl Default for Filter {
     }
 }
 
+impl Filter {
+    /// Returns whether the time and the kind of a line match.
+    fn includes(&self, time: Nanos, kind: LineKind) -> bool {
+        (self.from..=self.to).contains(&time)
+            && (self.kinds.is_empty() || self.kinds.contains(&kind))
+    }
+}
+
 /// Runs a plan with a seed and returns its outcome and its trace.
 pub fn run(plan: &Plan, seed: u64, filter: Filter) -> (Outcome, String) {
-    let write_error = Cell::new(None);
-    let writer = TraceWriter::new(Vec::new(), plan, seed, filter, &write_error);
-    let (outcome, writer) = Simulation::run_watched(plan, seed, writer);
-    (outcome, String::from_utf8_lossy(&writer.into_inner()).into_owned())
+    let (mut text, write_error) = (Vec::new(), Cell::new(None));
+    let writer = TraceWriter::new(&mut text, plan, seed, filter, &write_error);
+    let (outcome, _) = Simulation::run_watched(plan, seed, writer);
+    (outcome, String::from_utf8_lossy(&text).into_owned())
 }

@@ -1,8 +1,8 @@
 //! Explains wrong DNS answers, and queries that fail or hang.
 
-use wavetank_applications::consul::Check;
-use wavetank_protocol::Nanos;
-use wavetank_sim_core::Slot;
+use wavetank_applications::consul::{Check, Health, ServiceState};
+use wavetank_protocol::{Nanos, serf::Status};
+use wavetank_sim_core::{Slot, watch::AgentState};
 
 use super::{
     CHECK_INTERVAL, CHECK_TIMEOUT, DNS_TTL, FAILED_PUSH, GOSSIP_DETECTION, NO_CHECK, STALE_SERVER,
@@ -11,10 +11,17 @@ use super::{
     servers::{Servers, is_total},
     split,
 };
-use crate::explain::{
-    Problem, Step,
-    evidence::{Blame, script_step, time},
-    recording::Line,
+use crate::{
+    explain::{
+        Problem, Step,
+        evidence::{Blame, script_step, time},
+        seen::Seen,
+    },
+    trace::{
+        AgentChanged, Body, CatalogChange, CheckChanged, DnsAnswer, DnsFailed, DnsSlow,
+        DnsUnanswered, FullSync, Instance, LineType, Listing, Reconciled, SawMember, Script,
+        ServiceChanged, ServiceRemoved, Started, SyncFailed, SyncScope, SyncStarted,
+    },
 };
 
 /// Returns the queries of a resolver.
@@ -25,10 +32,14 @@ fn queries<'s>(all: &'s Servers<'s>, resolver: Slot) -> Requests<'s> {
 }
 
 /// Blames the settings of a service's check for taking `length` to notice a `service state` line.
-pub(super) fn slow_check(all: &Servers<'_>, state: &Line, length: Nanos) -> Option<Blame> {
-    let name = state.text("service");
+pub(super) fn slow_check(
+    all: &Servers<'_>,
+    state: Seen<'_, ServiceChanged>,
+    length: Nanos,
+) -> Option<Blame> {
+    let name = &*state.service;
     let service = all.settings.applications.definitions.services.iter().find(|s| s.name == name)?;
-    let hangs = state.text("status") == wavetank_applications::consul::ServiceState::Hung.name();
+    let hangs = state.status == ServiceState::Hung;
     let (cause, sentence) = match service.check {
         Check::None => (NO_CHECK, format!("`{name}` has no `check`, so its agent never noticed")),
         Check::Ttl { ttl, .. } => (
@@ -47,7 +58,7 @@ pub(super) fn slow_check(all: &Servers<'_>, state: &Line, length: Nanos) -> Opti
             )
         }
         Check::Interval { interval, failures, .. }
-            if failures > 1 && state.text("status") != "up" =>
+            if failures > 1 && state.status != ServiceState::Up =>
         {
             (
                 CHECK_INTERVAL,
@@ -65,8 +76,8 @@ pub(super) fn slow_check(all: &Servers<'_>, state: &Line, length: Nanos) -> Opti
     Some(Blame::new(cause, sentence).with(state_step(state)))
 }
 
-fn state_step(state: &Line) -> Step {
-    state.step(format!("The state of `{}` becomes {}", state.text("service"), state.text("status")))
+fn state_step(state: Seen<'_, ServiceChanged>) -> Step {
+    state.step(format!("The state of `{}` becomes {}", state.service, state.status.name()))
 }
 
 /// Blames gossip for the time until it detected a fault of a node.
@@ -88,15 +99,15 @@ pub(super) fn slow_gossip(all: &Servers<'_>, slot: Slot, at: Nanos) -> Blame {
 pub(super) fn slow_sync(all: &Servers<'_>, slot: Slot, from: Nanos, until: Nanos) -> Option<Blame> {
     let (run, pushes) = (all.run, Requests::new(all, slot, Need::Commit, false));
     let attempt = |period: std::ops::RangeInclusive<Nanos>| {
-        let lines = ["sync started", "full sync"]
-            .map(|what| run.at(what, slot, period.clone()).next_back());
+        let lines = [SyncStarted::TAG, FullSync::TAG]
+            .map(|tag| run.tagged(tag, Some(slot), period.clone()).next_back());
         lines.into_iter().flatten().map(|line| line.time).max()
     };
     prevailing(from, until, |at| {
-        let failed = run.at("sync failed", slot, 0..=at).next_back();
+        let failed = run.at::<SyncFailed>(slot, 0..=at).next_back();
         let failed = failed.filter(|line| attempt(line.time + 1..=at.max(line.time + 1)).is_none());
-        let is_blocking = |line: &&Line| line.time >= from || line.text("scope") != "changes";
-        let Some(failed) = failed.filter(is_blocking) else { return pushes.obstacle(at) };
+        let failed = failed.filter(|line| line.time >= from || line.scope == SyncScope::Full);
+        let Some(failed) = failed else { return pushes.obstacle(at) };
         if let Some(blame) = all.leaderless(all.home(slot), at) {
             return Some(blame);
         }
@@ -111,8 +122,8 @@ pub(super) fn slow_sync(all: &Servers<'_>, slot: Slot, from: Nanos, until: Nanos
             None => Blame::new(FAILED_PUSH, sentence),
         };
         let retry =
-            run.at("full sync", slot, at..=until).next().map(|l| l.step("Starts a full sync"));
-        Some(blame.with(failed.step(format!("Sync fails: {}", failed.text("error")))).and(retry))
+            run.at::<FullSync>(slot, at..=until).next().map(|l| l.step("Starts a full sync"));
+        Some(blame.with(failed.step(format!("Sync fails: {}", failed.error.text()))).and(retry))
     })
 }
 
@@ -128,45 +139,47 @@ fn lag(
     let (run, definitions) = (all.run, &all.settings.applications.definitions);
     let (from, until) = (problem.from_ns, problem.until_ns.unwrap_or(run.end));
     let service = definitions.services.iter().find(|service| service.name == name)?;
-    let (node, is_own) = (run.name(slot, from), |line: &&Line| line.text("service") == name);
+    let node = run.name(slot, from);
+    let latest = |what, period| {
+        let is_own = |l: &Instance| l.what == what && l.service == name;
+        run.lines::<Instance>(period).rfind(|l| is_own(l) && is_about(run, &l.about, slot))
+    };
     let (what, verb) =
-        if has_failed { ("instance unlisted", "Removes") } else { ("instance listed", "Adds") };
-    let applied =
-        run.lines(what, from..=until).rfind(|line| is_own(line) && is_about(run, line, slot));
+        if has_failed { (Listing::Unlisted, "Removes") } else { (Listing::Listed, "Adds") };
+    let applied = latest(what, from..=until);
     let applied_at = applied.map_or(until, |line| line.time);
-    let checks = ["check changed", "service removed"]
-        .into_iter()
-        .flat_map(|what| run.at(what, slot, from..=applied_at));
-    let check = checks.filter(is_own).find(|line| (line.text("status") == "passing") != has_failed);
+    // Each way to notice the change has its step, and is `true` if it is gossip.
+    let changed = run
+        .at::<CheckChanged>(slot, from..=applied_at)
+        .find(|line| line.service == name && (line.status == Health::Passing) != has_failed)
+        .map(|line| line.step(format!("The check of `{name}` becomes {}", line.status.name())));
+    let removed = run
+        .at::<ServiceRemoved>(slot, from..=applied_at)
+        .find(|line| line.service == name && has_failed)
+        .map(|line| line.step(format!("Deregisters `{name}`")));
+    let check = changed.or(removed).map(|step| (step, false));
     let gossip = run
-        .lines("server saw member", from..=applied_at)
-        .find(|line| is_about(run, line, slot) && (line.text("status") == "alive") != has_failed);
+        .lines::<SawMember>(from..=applied_at)
+        .find(|l| is_about(run, &l.about, slot) && (l.status == Status::Alive) != has_failed)
+        .map(|line| (line.step(format!("Sees {node} as {}", line.status.name())), true));
     // Either one removes an instance, but it needs both to return.
     let both = [check, gossip].into_iter().flatten();
-    let noticed =
-        if has_failed { both.min_by_key(|l| l.time) } else { both.max_by_key(|l| l.time) };
-    let noticed_at = noticed.map_or(applied_at, |line| line.time);
-    let is_gossip = noticed.map(|line| line.what() == "server saw member");
-    let state = run.at("service state", slot, 0..=noticed_at).rfind(is_own);
+    let key = |(step, _): &(Step, bool)| step.time_ns;
+    let (noticed, is_gossip) =
+        if has_failed { both.min_by_key(key) } else { both.max_by_key(key) }.unzip();
+    let noticed_at = noticed.as_ref().map_or(applied_at, |step| step.time_ns);
+    let state = run.at::<ServiceChanged>(slot, 0..=noticed_at).rfind(|l| l.service == name);
     steps.extend(state.filter(|line| line.time >= from).map(state_step));
-    steps.extend(noticed.map(|line| match line.what() {
-        "check changed" => {
-            line.step(format!("The check of `{name}` becomes {}", line.text("status")))
-        }
-        "service removed" => line.step(format!("Deregisters `{name}`")),
-        _ => line.step(format!("Sees {node} as {}", line.text("status"))),
-    }));
+    steps.extend(noticed);
     let place = if has_failed { "from" } else { "to" };
     steps.extend(applied.map(|line| line.step(format!("{verb} `{name}` on {node} {place} DNS"))));
-    let answer = run.at("dns answer", resolver, until..=until).find(is_own);
+    let answer = run.at::<DnsAnswer>(resolver, until..=until).find(|l| l.service == name);
     steps.extend(answer.map(|line| line.step("Gets the correct answer")));
 
     // If the catalog was already right, only the resolver lagged.
-    let latest = |what| {
-        run.lines(what, 0..=from).rfind(|l| is_own(l) && is_about(run, l, slot)).map(|l| l.time)
-    };
-    let was_right = applied.is_none()
-        && (latest("instance unlisted") > latest("instance listed")) == has_failed;
+    let [unlisted, listed] =
+        [Listing::Unlisted, Listing::Listed].map(|what| Some(latest(what, 0..=from)?.time));
+    let was_right = applied.is_none() && (unlisted > listed) == has_failed;
     let (noticed_at, applied_at) = if was_right { (from, from) } else { (noticed_at, applied_at) };
     let ttl = service.dns_ttl.max(definitions.query_interval);
     let cached = (until - applied_at).min(ttl);
@@ -175,7 +188,7 @@ fn lag(
         0 if is_gossip == Some(false)
             || is_gossip.is_none() && state.is_some_and(|l| l.time >= from) =>
         {
-            let started = run.at("started", slot, from..=noticed_at).next();
+            let started = run.at::<Started>(slot, from..=noticed_at).next();
             steps.extend(started.map(|line| line.step("Starts with a critical check")));
             match state {
                 Some(state) => slow_check(all, state, noticed_at - from),
@@ -189,7 +202,7 @@ fn lag(
         ),
         0 if has_failed => Some(slow_gossip(all, slot, from)),
         0 => {
-            steps.extend(run.lines("script", from..=from).take(1).map(script_step));
+            steps.extend(run.lines::<Script>(from..=from).take(1).map(script_step));
             Some(Blame::new(
                 GOSSIP_DETECTION,
                 format!("The servers had yet to learn that {node} was back"),
@@ -239,36 +252,34 @@ pub(super) fn missing(
     let (from, until) = (problem.from_ns, problem.until_ns.unwrap_or(run.end));
     let last = until.saturating_sub(1).max(from);
     // The problem does not name its instance, so find one that was healthy and absent throughout.
-    let mut answers: Vec<&Line> = run.lines("dns answer", 0..=last).rev().collect();
-    answers.sort_by_key(|line| (line.slot, line.text("service")));
-    answers.dedup_by_key(|line| (line.slot, line.text("service")));
+    let mut answers: Vec<_> = run.lines::<DnsAnswer>(0..=last).rev().collect();
+    answers.sort_by_key(|line| (line.slot, &line.fields.service));
+    answers.dedup_by_key(|line| (line.slot, &line.fields.service));
     let absent = answers.into_iter().filter_map(|answer| {
-        let (name, resolver, listed) =
-            (answer.text("service"), answer.slot?, all.listed(answer, "listed"));
+        let (name, resolver, listed) = (&*answer.service, answer.slot, all.listed(&answer.listed));
         let id = applications.definitions.services.iter().position(|s| s.name == name)?;
         let is_missing = |slot: &Slot| {
-            let state =
-                run.at("service state", *slot, 0..=last).rfind(|l| l.text("service") == name);
-            let agent = run.at("agent state", *slot, 0..=last).next_back();
-            let is_up = |line: &Line| line.time <= from && line.text("status") == "up";
+            let state = run.at::<ServiceChanged>(*slot, 0..=last).rfind(|l| l.service == name);
+            let agent = run.at::<AgentChanged>(*slot, 0..=last).next_back();
+
             !listed.contains(slot)
                 && all.home(*slot) == all.home(resolver)
-                && state.is_none_or(is_up)
-                && agent.is_some_and(is_up)
+                && state.is_none_or(|l| l.time <= from && l.status == ServiceState::Up)
+                && agent.is_some_and(|l| l.time <= from && l.status == AgentState::Up)
                 && all.path(resolver, *slot, last).is_none_or(|fault| !is_total(&fault))
         };
         Some((answer, applications.instances[id].iter().find(is_missing)?))
     });
-    let ends = |answer: &Line| {
-        answer.slot.is_some_and(|s| run.at("dns answer", s, until..=until).next().is_some())
+    let ends = |answer: &Seen<'_, DnsAnswer>| {
+        run.at::<DnsAnswer>(answer.slot, until..=until).next().is_some()
     };
     let (answer, slot) = absent.max_by_key(|(answer, _)| (ends(answer), answer.time == from))?;
-    let (name, node) = (answer.text("service"), run.name(slot, from));
+    let (name, node) = (&*answer.service, run.name(slot, from));
     // If an answer began the period, the instance was removed although nothing had happened to it.
-    let failed = run.lines("reconciled", 0..=from).rfind(|line| is_about(run, line, slot));
+    let failed = run.lines::<Reconciled>(0..=from).rfind(|line| is_about(run, &line.about, slot));
     if let Some(failed) =
-        failed.filter(|l| answer.time >= from && !l.text("change").ends_with("alive"))
-        && let Some(blame) = declared_dead(run, &node, failed.slot?, failed.time)
+        failed.filter(|l| answer.time >= from && l.change != CatalogChange::Joined)
+        && let Some(blame) = declared_dead(run, &node, failed.slot, failed.time)
     {
         steps.push(failed.step(format!("Marks the `serfHealth` of {node} as critical")));
         steps.push(answer.step(format!("Gets an answer without {node}")));
@@ -276,7 +287,7 @@ pub(super) fn missing(
             blame.so(format!("Gossip marked {node} as failed, so DNS omitted its `{name}`")),
         );
     }
-    let blame = lag(all, (name, slot), answer.slot?, problem, false, steps)?;
+    let blame = lag(all, (name, slot), answer.slot, problem, false, steps)?;
     Some(blame.so(format!("DNS omitted `{name}` on {node} until then")))
 }
 
@@ -284,16 +295,15 @@ pub(super) fn missing(
 pub(super) fn query(all: &Servers<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
     let (run, from) = (all.run, problem.from_ns);
     let resolver = split(run, &problem.subject).map(|subject| subject.1);
-    let ends = ["dns failed", "dns slow", "dns unanswered"].into_iter();
-    let ends = ends.flat_map(|what| run.lines(what, from..=run.end));
-    let ends =
-        ends.filter(|l| l.number("sent_ns") == from && (resolver.is_none() || l.slot == resolver));
-    let end = ends.max_by_key(|line| line.time)?;
-    let result = match end.what() {
-        "dns failed" => format!("fails: {}", end.text("error")),
-        "dns slow" => "succeeds".to_owned(),
-        _ => "is still unanswered".to_owned(),
-    };
-    steps.push(end.step(format!("After {}, the query {result}", time(end.time - from))));
-    queries(all, end.slot?).during(from, end.time)
+    let ends = [DnsFailed::TAG, DnsSlow::TAG, DnsUnanswered::TAG].into_iter();
+    let ends = ends.flat_map(|tag| run.tagged(tag, resolver, from..=run.end));
+    let ends = ends.filter_map(|line| match line.fields {
+        Body::DnsFailed(l) if l.sent_ns == from => Some((line, "fails: ", l.error.text())),
+        Body::DnsSlow(l) if l.sent_ns == from => Some((line, "succeeds", "")),
+        Body::DnsUnanswered(l) if l.sent_ns == from => Some((line, "is still unanswered", "")),
+        _ => None,
+    });
+    let (end, result, error) = ends.max_by_key(|end| end.0.time)?;
+    steps.push(end.step(format!("After {}, the query {result}{error}", time(end.time - from))));
+    queries(all, end.slot).during(from, end.time)
 }

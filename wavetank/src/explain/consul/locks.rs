@@ -1,6 +1,6 @@
 //! Explains locks with two holders, locks that a healthy holder lost, and slow failovers.
 
-use wavetank_applications::consul::Lock;
+use wavetank_applications::consul::{EndReason, Health, Lock, Loss};
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::{Slot, plan::Action};
 
@@ -11,10 +11,16 @@ use super::{
     servers::Servers,
     split,
 };
-use crate::explain::{
-    Problem, Step,
-    evidence::{Blame, script_step, time},
-    recording::Line,
+use crate::{
+    explain::{
+        Problem, Step,
+        evidence::{Blame, script_step, time},
+        seen::Seen,
+    },
+    trace::{
+        CheckChanged, LockAcquired, LockDelayed, LockFreed, LockLost, LockWanted, ServiceChanged,
+        SessionExpired, Word,
+    },
 };
 
 fn definition<'a>(all: &Servers<'a>, name: &str) -> Option<&'a Lock> {
@@ -22,22 +28,21 @@ fn definition<'a>(all: &Servers<'a>, name: &str) -> Option<&'a Lock> {
 }
 
 /// Returns the expiry of a session, if that is what freed its lock.
-fn expiry<'a>(all: &Servers<'a>, freed: &'a Line) -> Option<&'a Line> {
-    let (run, holder) = (all.run, all.run.slot(freed.text("about"))?);
-    let is_own = |line: &&Line| line.text("lock") == freed.text("lock");
-    let acquired = run.at("lock acquired", holder, 0..=freed.time).rfind(is_own)?;
-    let mut expiries =
-        run.about("session expired", freed.text("about"), acquired.time..=freed.time);
-    expiries.rfind(is_own).filter(|_| freed.text("reason") == "destroyed")
+fn expiry<'a>(all: &Servers<'a>, freed: Seen<'a, LockFreed>) -> Option<Seen<'a, SessionExpired>> {
+    let (run, LockFreed { about, lock, reason, .. }) = (all.run, freed.fields);
+    let acquired =
+        run.at::<LockAcquired>(run.slot(about)?, 0..=freed.time).rfind(|l| l.lock == *lock)?;
+    let mut expiries = run.about::<SessionExpired>(about, acquired.time..=freed.time);
+    expiries.rfind(|line| line.lock == *lock).filter(|_| *reason == EndReason::Destroyed)
 }
 
-fn freed_step(all: &Servers<'_>, freed: &Line) -> Step {
-    let reason = expiry(all, freed).map_or(freed.text("reason"), |_| "session expired");
-    freed.step(format!("Takes the lock from {}: {reason}", freed.text("about")))
+fn freed_step(all: &Servers<'_>, freed: Seen<'_, LockFreed>) -> Step {
+    let reason = expiry(all, freed).map_or(freed.reason.name(), |_| "session expired");
+    freed.step(format!("Takes the lock from {}: {reason}", freed.about))
 }
 
-fn lost_step(lost: &Line) -> Step {
-    lost.step(format!("Gives up the lock: {}", lost.text("reason")))
+fn lost_step(lost: Seen<'_, LockLost>) -> Step {
+    lost.step(format!("Gives up the lock: {}", lost.reason.word()))
 }
 
 /// Explains why a lock had two holders.
@@ -47,16 +52,18 @@ pub(super) fn overlap(
     steps: &mut Vec<Step>,
 ) -> Option<Blame> {
     let (run, lock, from) = (all.run, definition(all, &problem.subject)?, problem.from_ns);
-    let is_own = |line: &&Line| line.text("lock") == lock.name;
-    let acquired = run.lines("lock acquired", from..=from).find(is_own)?;
-    let home = all.home(acquired.slot?);
-    let freed = run.lines("lock freed", 0..=from).filter(is_own).rfind(|line| {
-        line.text("about") != acquired.node()
-            && line.slot.is_some_and(|slot| all.home(slot) == home)
-    })?;
-    let (name, holder) = (freed.text("about"), run.slot(freed.text("about"))?);
+
+    let acquired = run.lines::<LockAcquired>(from..=from).find(|l| l.lock == lock.name)?;
+    let home = all.home(acquired.slot);
+    let freed = run
+        .lines::<LockFreed>(0..=from)
+        .filter(|l| l.lock == lock.name)
+        .rfind(|line| line.about != acquired.node() && all.home(line.slot) == home)?;
+    let (name, holder) = (&freed.about, run.slot(&freed.about)?);
     steps.extend([freed_step(all, freed), acquired.step("Acquires the lock")]);
-    steps.extend(run.at("lock lost", holder, from..=run.end).find(is_own).map(lost_step));
+    steps.extend(
+        run.at::<LockLost>(holder, from..=run.end).find(|l| l.lock == lock.name).map(lost_step),
+    );
     let sentence = format!(
         "{name} did not learn of its loss within the `lock_delay` of {}",
         time(lock.lock_delay)
@@ -76,15 +83,17 @@ pub(super) fn lost(all: &Servers<'_>, problem: &Problem, steps: &mut Vec<Step>) 
     let (run, at) = (all.run, problem.from_ns);
     let (name, holder) = split(run, &problem.subject)?;
     let (lock, node) = (definition(all, name)?, run.name(holder, at));
-    let is_own = |line: &&Line| line.text("lock") == name;
+
     let requests = Requests::new(all, holder, Need::Leader, false);
-    let freed = run.lines("lock freed", at..=at).find(|l| is_own(l) && is_about(run, l, holder));
+    let freed = run
+        .lines::<LockFreed>(at..=at)
+        .find(|l| l.lock == lock.name && is_about(run, &l.about, holder));
     let Some(freed) = freed else {
-        let lost = run.at("lock lost", holder, at..=at).find(is_own)?;
+        let lost = run.at::<LockLost>(holder, at..=at).find(|l| l.lock == lock.name)?;
         steps.push(lost_step(lost));
         let attempt = all.settings.config.rpc_hold_timeout + lock.monitor_retry_time;
         let (patience, setting) = match lock.renew_timeout {
-            Some(timeout) if lost.text("reason").contains("renewal") => {
+            Some(timeout) if lost.reason == Loss::RenewTimeout => {
                 (timeout, format!("its `renew_timeout` of {}", time(timeout)))
             }
             _ => (
@@ -101,16 +110,15 @@ pub(super) fn lost(all: &Servers<'_>, problem: &Problem, steps: &mut Vec<Step>) 
         let fault = requests.during(expired.time.saturating_sub(2 * lock.ttl), expired.time)?;
         return Some(fault.so(format!("{node} could not renew its session")));
     }
-    if freed.text("reason") == "check failed" {
+    if freed.reason == EndReason::CheckFailed {
         let check =
-            run.at("check changed", holder, 0..=at).rfind(|l| l.text("status") == "critical")?;
-        steps
-            .push(check.step(format!("The check of `{}` becomes critical", check.text("service"))));
-        let state = run.at("service state", holder, 0..=check.time).next_back();
+            run.at::<CheckChanged>(holder, 0..=at).rfind(|l| l.status == Health::Critical)?;
+        steps.push(check.step(format!("The check of `{}` becomes critical", check.service)));
+        let state = run.at::<ServiceChanged>(holder, 0..=check.time).next_back();
         let fault = dns::slow_sync(all, holder, check.time, at);
         return fault.or_else(|| dns::slow_check(all, state?, 0));
     }
-    let blame = declared_dead(run, &node, freed.slot?, at)?;
+    let blame = declared_dead(run, &node, freed.slot, at)?;
     Some(blame.so(format!("Gossip marked {node} as failed, which ended its session")))
 }
 
@@ -119,14 +127,16 @@ fn slow_release(
     all: &Servers<'_>,
     lock: &Lock,
     holder: Slot,
-    freed: Option<&Line>,
+    freed: Option<Seen<'_, LockFreed>>,
     (from, until): (Nanos, Nanos),
 ) -> Option<Blame> {
     let run = all.run;
-    let usual = match freed.filter(|line| expiry(all, line).is_none()).map(|l| l.text("reason")) {
-        Some("node failed" | "node left") => Some(dns::slow_gossip(all, holder, from)),
-        Some("check failed") => run
-            .at("service state", holder, 0..=from)
+    let usual = match freed.filter(|line| expiry(all, *line).is_none()).map(|l| l.reason) {
+        Some(EndReason::NodeFailed | EndReason::NodeLeft) => {
+            Some(dns::slow_gossip(all, holder, from))
+        }
+        Some(EndReason::CheckFailed) => run
+            .at::<ServiceChanged>(holder, 0..=from)
             .next_back()
             .and_then(|state| dns::slow_check(all, state, until - from)),
         Some(_) => Requests::new(all, holder, Need::Commit, false).during(from, until),
@@ -160,25 +170,26 @@ pub(super) fn failover(
     let (run, from) = (all.run, problem.from_ns);
     let (until, (name, holder)) =
         (problem.until_ns.unwrap_or(run.end), split(run, &problem.subject)?);
-    let (lock, is_own) = (definition(all, name)?, |line: &&Line| line.text("lock") == name);
+    let lock = definition(all, name)?;
     let script = run.script_on(holder, from, |action| !matches!(action, Action::Clock { .. }));
     steps.extend(script.filter(|line| line.time == from).map(script_step));
-    steps.extend(run.at("lock lost", holder, from..=from).find(is_own).map(lost_step));
-    let freed =
-        run.lines("lock freed", from..=until).find(|l| is_own(l) && is_about(run, l, holder));
-    steps.extend(freed.map(|line| freed_step(all, line)));
-    let refused = run.lines("lock delayed", from..=until).find(is_own);
     steps.extend(
-        refused.map(|l| l.step(format!("Refuses {} during the lock-delay", l.text("about")))),
+        run.at::<LockLost>(holder, from..=from).find(|l| l.lock == lock.name).map(lost_step),
     );
-    let acquired = run.lines("lock acquired", until..=until).find(is_own);
+    let freed = run
+        .lines::<LockFreed>(from..=until)
+        .find(|l| l.lock == lock.name && is_about(run, &l.about, holder));
+    steps.extend(freed.map(|line| freed_step(all, line)));
+    let refused = run.lines::<LockDelayed>(from..=until).find(|l| l.lock == lock.name);
+    steps.extend(refused.map(|l| l.step(format!("Refuses {} during the lock-delay", l.about))));
+    let acquired = run.lines::<LockAcquired>(until..=until).find(|l| l.lock == lock.name);
     steps.extend(acquired.map(|line| line.step("Acquires the lock")));
     if freed.is_none() && acquired.is_none() && problem.until_ns.is_some() {
         // The same holder worked again.
         return Requests::new(all, holder, Need::Leader, false).during(from, until);
     }
     let freed_at = freed.map_or(until, |line| line.time);
-    let has_delay = freed.is_some_and(|line| line.text("reason") != "released");
+    let has_delay = freed.is_some_and(|line| line.reason != EndReason::Released);
     let open_at = (freed_at + if has_delay { lock.lock_delay } else { 0 }).min(until);
     match longest([freed_at - from, open_at - freed_at, until - open_at]) {
         0 => slow_release(all, lock, holder, freed, (from, freed_at)),
@@ -190,9 +201,11 @@ pub(super) fn failover(
             ),
         )),
         _ => {
-            let rival =
-                run.lines("lock wanted", 0..=until).rfind(|l| is_own(l) && l.slot != Some(holder));
-            let requests = Requests::new(all, acquired.or(rival)?.slot?, Need::Commit, false);
+            let rival = run
+                .lines::<LockWanted>(0..=until)
+                .rfind(|l| l.lock == lock.name && l.slot != holder);
+            let contender = acquired.map(|line| line.slot).or(rival.map(|line| line.slot))?;
+            let requests = Requests::new(all, contender, Need::Commit, false);
             let (retry, restart) = (time(lock.retry_interval), time(lock.restart_delay));
             let sentence = format!(
                 "Contenders wait {retry} after a refusal (`retry_interval`), and {restart} after an error (`restart_delay`)"

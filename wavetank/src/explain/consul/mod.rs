@@ -16,8 +16,9 @@ use super::{
     Kind, Problem, Step, causes,
     evidence::{Blame, Votes},
     gossip,
-    recording::{Line, Recording, node_of},
+    recording::{Recording, node_of},
 };
+use crate::trace::{LeaderStatus, MemberState, RaftView, State};
 use servers::Servers;
 
 causes! {
@@ -213,32 +214,33 @@ fn split<'a>(run: &Recording<'_>, subject: &'a str) -> Option<(&'a str, Slot)> {
     Some((subject.split(" on ").next()?, run.slot(node_of(subject))?))
 }
 
-/// Returns whether a line is about the process on a slot.
-fn is_about(run: &Recording<'_>, line: &Line, slot: Slot) -> bool {
-    run.slot(line.text("about")) == Some(slot)
+/// Returns whether a name belongs to a process on a slot.
+fn is_about(run: &Recording<'_>, name: &str, slot: Slot) -> bool {
+    run.slot(name) == Some(slot)
 }
 
 /// Returns why gossip had declared a running member dead by some time.
 fn declared_dead(run: &Recording<'_>, name: &str, observer: Slot, at: Nanos) -> Option<Blame> {
     let explain = |run: &Recording<'_>| {
-        let mut states =
-            run.about("state", name, 0..=at).filter(|line| line.slot == Some(observer));
-        let dead = states.rfind(|line| matches!(line.text("new"), "dead" | "left"))?;
-        let mut steps = Vec::new();
-        let mut blame = gossip::false_positive(run, dead, &mut steps)?;
+        let mut states = run.about::<State>(name, 0..=at).filter(|line| line.slot == observer);
+        let dead = states.rfind(gossip::is_dead)?;
+        let mut blame = gossip::false_positive(run, dead, &mut Vec::new())?;
         blame.steps.truncate(2);
-        blame
-            .steps
-            .extend(steps.into_iter().filter(|step| step.trace.contains_key("confirmations")));
-        Some(blame)
+        // Of the rest of the chain, only the expired suspicion is shown.
+        let mut steps = Vec::new();
+        if dead.new == MemberState::Dead {
+            gossip::expiry(run, dead, &mut steps);
+        }
+        Some(blame.and(steps.into_iter().take(1)))
     };
     if run.subject(name).is_some() {
         return explain(run);
     }
     // The recording has the gossip about the problem's own node only.
     let view = super::view(run.seed, &run.name(observer, at), name, at);
-    let seen = run.at("raft view", observer, 0..=at).next_back();
-    let from_ns = seen.filter(|line| line.text("status") == "failed").map_or(at, |line| line.time);
+    let seen = run.at::<RaftView>(observer, 0..=at).next_back();
+    let from_ns =
+        seen.filter(|line| line.status == LeaderStatus::Failed).map_or(at, |line| line.time);
     explain(&Recording::new(run.plan, &[&Problem { from_ns, ..view }]))
 }
 

@@ -14,10 +14,17 @@ use super::{
     is_about, prevailing,
     servers::{Servers, is_total},
 };
-use crate::explain::{
-    Problem, Step,
-    evidence::{self, Blame, time},
-    recording::Line,
+use crate::{
+    explain::{
+        Problem, Step,
+        evidence::{self, Blame, time},
+        seen::Seen,
+    },
+    trace::{
+        Body, Caller, ClientDown, DnsFailed, FaultEnded, KeepAliveFailed, LeaderStatus, LineType,
+        RaftView, RpcRoute, Started, Stopped, SyncFailed, WriteFailed, WriteStarted,
+        WriteSucceeded,
+    },
 };
 
 /// The interval of keep-alives plus their timeout.
@@ -37,7 +44,7 @@ pub(super) struct Requests<'s> {
     origin: Slot,
     need: Need,
     /// The `role` of its `rpc route` lines.
-    role: &'static str,
+    role: Caller,
     /// The datacenter that the requests are for.
     target: u16,
     /// Why leaders failed in gossip, by the time of the `raft view` line. Each takes a replay.
@@ -46,7 +53,7 @@ pub(super) struct Requests<'s> {
 
 impl<'s> Requests<'s> {
     pub fn new(all: &'s Servers<'s>, origin: Slot, need: Need, is_probe: bool) -> Self {
-        let role = if is_probe { "probe" } else { "agent" };
+        let role = if is_probe { Caller::Probe } else { Caller::Agent };
         Self { all, origin, need, role, target: all.home(origin), failures: RefCell::default() }
     }
 
@@ -56,8 +63,8 @@ impl<'s> Requests<'s> {
         if self.all.settings.slots.contains(origin) {
             return Some(origin);
         }
-        let route = run.at("rpc route", origin, 0..=at).rfind(|l| l.text("role") == self.role);
-        run.slot(route?.text("about"))
+        let route = run.at::<RpcRoute>(origin, 0..=at).rfind(|l| l.role == self.role);
+        run.slot(&route?.about)
     }
 
     /// Returns what was in the way for most of a period.
@@ -76,11 +83,10 @@ impl<'s> Requests<'s> {
             && let Some(mut server) = self.server(at)
         {
             faults.push(self.hop(origin, server, at));
-            let mut remote = all.run.at("rpc route", server, 0..=at).rev();
+            let mut remote = all.run.at::<RpcRoute>(server, 0..=at).rev();
             let is_remote = |slot: &Slot| all.home(*slot) == self.target;
             if all.home(server) != self.target
-                && let Some(next) =
-                    remote.find_map(|l| all.run.slot(l.text("about")).filter(is_remote))
+                && let Some(next) = remote.find_map(|l| all.run.slot(&l.about).filter(is_remote))
             {
                 faults.push(self.hop(std::mem::replace(&mut server, next), next, at));
             }
@@ -114,11 +120,16 @@ impl<'s> Requests<'s> {
     fn no_servers(&self, at: Nanos) -> Option<Blame> {
         let (all, run, origin) = (self.all, self.all.run, self.origin);
         let around = at.saturating_sub(WRITE_INTERVAL)..=at + WRITE_INTERVAL;
-        let failures = ["write failed", "dns failed", "sync failed"].into_iter();
-        let mut failures = failures.flat_map(|what| run.at(what, origin, around.clone()));
-        let failed = failures.find(|line| line.text("error") == Error::NoServers.text())?;
+        let failures = [WriteFailed::TAG, DnsFailed::TAG, SyncFailed::TAG].into_iter();
+        let mut failures = failures.flat_map(|tag| run.tagged(tag, Some(origin), around.clone()));
+        let failed = failures.find(|line| match line.fields {
+            Body::WriteFailed(WriteFailed { error, .. })
+            | Body::DnsFailed(DnsFailed { error, .. })
+            | Body::SyncFailed(SyncFailed { error, .. }) => *error == Error::NoServers,
+            _ => false,
+        })?;
         let fault = |server| {
-            let stopped = run.at("stopped", server, 0..=at).next_back();
+            let stopped = run.at::<Stopped>(server, 0..=at).next_back();
             run.path_fault(origin, server, at).or_else(|| Some(run.stop(stopped?)))
         };
         let faults: Option<Vec<Blame>> = all.of(all.home(origin)).map(fault).collect();
@@ -127,15 +138,15 @@ impl<'s> Requests<'s> {
             Some(fault) => fault.leads_to(NO_SERVERS, sentence),
             None => Blame::new(NO_SERVERS, sentence),
         };
-        Some(blame.with(failed.step(format!("Request fails: {}", failed.text("error")))))
+        Some(blame.with(failed.step(format!("Request fails: {}", Error::NoServers.text()))))
     }
 
     /// Blames the restart that gave a server a new address after a caller had picked it.
-    fn moved(&self, route: &Line, to: Slot, at: Nanos) -> Option<Blame> {
+    fn moved(&self, route: Seen<'_, RpcRoute>, to: Slot, at: Nanos) -> Option<Blame> {
         let moves = |action: &Action| action.restart().is_some_and(|restart| restart.1.new_address);
-        self.all.run.at("started", to, route.time + 1..=at).next()?;
+        self.all.run.at::<Started>(to, route.time + 1..=at).next()?;
         let script = self.all.run.script_on(to, at, moves).filter(|line| line.time > route.time)?;
-        let sentence = format!("`{}` gave {} a new address", script.event(), route.text("about"));
+        let sentence = format!("`{}` gave {} a new address", script.id(), route.about);
         Some(Blame::new(evidence::OLD_ADDRESS, sentence).by(Some(script)))
     }
 
@@ -143,13 +154,13 @@ impl<'s> Requests<'s> {
     fn hop(&self, from: Slot, to: Slot, at: Nanos) -> Option<Blame> {
         let run = self.all.run;
         let (caller, callee) = (run.name(from, at), run.name(to, at));
-        let route = run.at("rpc route", from, 0..=at).rfind(|line| is_about(run, line, to));
+        let route = run.at::<RpcRoute>(from, 0..=at).rfind(|line| is_about(run, &line.about, to));
         let fault = self.all.call(from, to, at).or_else(|| self.moved(route?, to, at));
         let fault = fault
             .filter(|_| from != to)?
             .and(route.map(|line| line.step(format!("Sends its requests to {callee}"))));
         let gave_up =
-            run.at("keep-alive failed", from, at..=run.end).find(|l| is_about(run, l, to));
+            run.at::<KeepAliveFailed>(from, at..=run.end).find(|l| is_about(run, &l.about, to));
         let action = fault.event.as_ref().and_then(|id| run.entry(id)).map(|entry| &entry.action);
         let is_silent = fault.cause != evidence::STOPPED
             || gave_up.is_some()
@@ -158,10 +169,7 @@ impl<'s> Requests<'s> {
             return Some(fault.so(format!("{caller} sent its requests to {callee}")));
         }
         let cause = if fault.cause == BLOCKED_RPC { BLOCKED_RPC } else { HANGING_RPC };
-        let led = run
-            .at("raft view", to, 0..=at)
-            .next_back()
-            .is_some_and(|v| v.text("leader") == v.node());
+        let led = run.at::<RaftView>(to, 0..=at).next_back().is_some_and(|v| v.leader == v.node());
         let role = if led { "the old leader " } else { "" };
         let sentence =
             format!("A call from {caller} to {role}{callee} hung, which only a keep-alive detects");
@@ -174,11 +182,11 @@ impl<'s> Requests<'s> {
     fn forwarding(&self, server: Slot, at: Nanos) -> Option<Blame> {
         let (all, run) = (self.all, self.all.run);
         let (view, leader) = (all.view(server, at)?, all.leader(self.target, at)?);
-        let born = run.at("started", server, 0..=at).next_back().map_or(0, |line| line.time);
+        let born = run.born(server, at).unwrap_or(0);
         if let Some(leaving) = all.leaving(server, born, at) {
             return Some(leaving.so("A leaving server refuses requests"));
         }
-        let Some(known) = run.slot(view.text("leader")) else {
+        let Some(known) = run.slot(&view.leader) else {
             let fault = all.path(leader, server, at)?.with(view.step("Knows no leader"));
             return Some(
                 fault.so(format!("{} took the requests, but knew no leader", view.node())),
@@ -189,16 +197,16 @@ impl<'s> Requests<'s> {
         }
         // A call to a former leader can still be hanging, but only until its keep-alive fails.
         let former = || {
-            let route = run.at("rpc route", server, 0..=at).next_back()?;
-            let called = run.slot(route.text("about")).filter(|s| all.home(*s) == self.target)?;
+            let route = run.at::<RpcRoute>(server, 0..=at).next_back()?;
+            let called = run.slot(&route.about).filter(|s| all.home(*s) == self.target)?;
             let was_silent = all.call(server, called, at.saturating_sub(LONGEST_HANG)).is_some();
             self.hop(server, called, at).filter(|hop| hop.cause == HANGING_RPC && !was_silent)
         };
         let hop = self.hop(server, known, at).or_else(former).or_else(|| self.hanging(server, at));
-        if view.text("status") != "failed" || hop.as_ref().is_some_and(is_total) {
+        if view.status != LeaderStatus::Failed || hop.as_ref().is_some_and(is_total) {
             return hop;
         }
-        let name = view.text("leader");
+        let name = &view.leader;
         let sentence =
             format!("{name} was the leader, but {} had marked it as failed", view.node());
         let mut failures = self.failures.borrow_mut();
@@ -213,9 +221,8 @@ impl<'s> Requests<'s> {
     /// Returns the fault behind calls that an agent gives up later, and that began before a time.
     fn hanging(&self, server: Slot, at: Nanos) -> Option<Blame> {
         let run = self.all.run;
-        let silent =
-            run.slot(run.at("keep-alive failed", server, at..=run.end).next()?.text("about"))?;
-        run.at("rpc route", server, 0..=at).find(|line| is_about(run, line, silent))?;
+        let silent = run.slot(&run.at::<KeepAliveFailed>(server, at..=run.end).next()?.about)?;
+        run.at::<RpcRoute>(server, 0..=at).find(|line| is_about(run, &line.about, silent))?;
         self.hop(server, silent, at)
     }
 
@@ -229,7 +236,7 @@ impl<'s> Requests<'s> {
                 fault.so("This server stayed the leader, because heartbeats bypass the disk"),
             );
         }
-        let voters = all.listed(all.view(leader, at)?, "voters");
+        let voters = all.listed(&all.view(leader, at)?.voters);
         let fault = |voter: &Slot| disk(*voter).or_else(|| all.call(leader, *voter, at));
         let faults: Vec<Blame> = voters.iter().filter_map(fault).collect();
         (2 * faults.len() >= voters.len()).then_some(())?;
@@ -249,22 +256,21 @@ pub(super) fn write_outage(
     let (run, from) = (all.run, problem.from_ns);
     let until = problem.until_ns.unwrap_or(run.end);
     // An outage begins with a write, unless the writer was paused or stopped then.
-    let is_writer = |line: &&Line| {
-        line.slot.is_some_and(|s| run.at("write started", s, 0..=until).next().is_some())
-    };
-    let mut starts = ["write started", "recovers", "stopped"]
+    let is_writer = |l: &Seen<'_>| run.at::<WriteStarted>(l.slot, 0..=until).next().is_some();
+    let mut starts = [WriteStarted::TAG, FaultEnded::TAG, Stopped::TAG]
         .into_iter()
-        .flat_map(|what| run.lines(what, from..=from));
+        .flat_map(|tag| run.tagged(tag, None, from..=from));
     let start = starts.find(is_writer)?;
-    let writer = start.slot?;
-    steps.extend((start.what() == "write started").then(|| start.step("Starts a write")));
-    let mut failures: Vec<&Line> = run.at("write failed", writer, from..=until).collect();
-    failures.dedup_by(|a, b| a.text("error") == b.text("error"));
+    let writer = start.slot;
     steps.extend(
-        failures.iter().take(2).map(|l| l.step(format!("Write fails: {}", l.text("error")))),
+        matches!(start.fields, Body::WriteStarted(_)).then(|| start.step("Starts a write")),
     );
-    steps
-        .extend(run.at("write succeeded", writer, until..=until).map(|l| l.step("Write succeeds")));
+    let mut failures: Vec<_> = run.at::<WriteFailed>(writer, from..=until).collect();
+    failures.dedup_by(|a, b| a.error == b.error);
+    steps.extend(
+        failures.iter().take(2).map(|l| l.step(format!("Write fails: {}", l.error.text()))),
+    );
+    steps.extend(run.at::<WriteSucceeded>(writer, until..=until).map(|l| l.step("Write succeeds")));
     let mut writes = Requests::new(all, writer, Need::Commit, true);
     writes.target = all.settings.write_to.unwrap_or(writes.target);
     // A refused write fails at once, and the writer then waits for its next turn.
@@ -280,7 +286,7 @@ pub(super) fn client_down(
 ) -> Option<Blame> {
     let (run, name, at) = (all.run, &problem.subject, problem.from_ns);
     steps.extend(
-        run.about("client down", name, at..=at).map(|l| l.step(format!("Marks {name} as down"))),
+        run.about::<ClientDown>(name, at..=at).map(|l| l.step(format!("Marks {name} as down"))),
     );
     let grace = all.settings.config.heartbeat_grace;
     let heartbeats = Requests::new(all, run.slot(name)?, Need::Leader, false);

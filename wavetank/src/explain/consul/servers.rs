@@ -1,5 +1,6 @@
 //! Reconstructs who led the servers, and explains why none did.
 
+use wavetank_applications::raft::{Change, Role};
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::{
     Slot,
@@ -11,10 +12,17 @@ use super::{
     LOST_QUORUM, NEW_ADDRESSES, NO_PEERS, NO_TRANSFER, NON_VOTER, WIPED, is_about, moments,
     prevailing,
 };
-use crate::explain::{
-    Problem, Step,
-    evidence::{self, Blame, Votes, source, time},
-    recording::{Line, Recording},
+use crate::{
+    explain::{
+        Problem, Step,
+        evidence::{self, Blame, Votes, source, time},
+        recording::Recording,
+        seen::Seen,
+    },
+    trace::{
+        FaultEnded, FaultStarted, LeaseExpired, LineType, NewerTerm, RaftConfiguration, RaftRole,
+        RaftView, Script, ScriptStep, ServerLeaving, Spaced, Stopped, VoteRefused,
+    },
 };
 
 /// The servers of a recorded run.
@@ -34,17 +42,17 @@ pub(super) fn is_total(blame: &Blame) -> bool {
 impl<'r> Servers<'r> {
     pub fn new(run: &'r Recording<'r>) -> Option<Self> {
         let mut all = Self { run, settings: run.plan.cluster.servers.as_ref()?, leaders: vec![] };
-        let changes = ["raft view", "stopped", "suffers", "recovers"].into_iter();
-        let changes = changes.flat_map(|what| run.lines(what, 0..=run.end));
-        let changes = changes.filter(|l| l.slot.is_some_and(|s| all.settings.slots.contains(s)));
-        let contacts = run.lines("lease expired", 0..=run.end).map(|l| l.number("contact_ns"));
+        let changes = [RaftView::TAG, Stopped::TAG, FaultStarted::TAG, FaultEnded::TAG].into_iter();
+        let changes = changes.flat_map(|tag| run.tagged(tag, None, 0..=run.end));
+        let changes = changes.filter(|l| all.settings.slots.contains(l.slot));
+        let contacts = run.lines::<LeaseExpired>(0..=run.end).map(|l| l.contact_ns);
         let mut times: Vec<Nanos> = changes.map(|l| l.time).chain(contacts).chain([0]).collect();
         times.sort_unstable();
         times.dedup();
         for home in (0..).take(run.plan.cluster.datacenters.len().max(1)) {
             let leader = |&at: &Nanos| {
                 let views = all.of(home).filter_map(|slot| all.leads(slot, at));
-                (at, views.max_by_key(|view| view.time).and_then(|view| view.slot))
+                (at, views.max_by_key(|view| view.time).map(|view| view.slot))
             };
             let mut leaders: Vec<_> = times.iter().map(leader).collect();
             leaders.dedup_by_key(|change| change.1);
@@ -64,13 +72,13 @@ impl<'r> Servers<'r> {
     }
 
     /// Returns a server's latest `raft view` line.
-    pub fn view(&self, slot: Slot, at: Nanos) -> Option<&'r Line> {
-        self.run.at("raft view", slot, 0..=at).next_back()
+    pub fn view(&self, slot: Slot, at: Nanos) -> Option<Seen<'r, RaftView>> {
+        self.run.at::<RaftView>(slot, 0..=at).next_back()
     }
 
-    /// Returns the nodes in a key of a line.
-    pub fn listed(&self, line: &Line, key: &str) -> Vec<Slot> {
-        line.text(key).split(' ').filter_map(|name| self.run.slot(name)).collect()
+    /// Returns the slots of a list of nodes.
+    pub fn listed(&self, names: &Spaced) -> Vec<Slot> {
+        names.0.iter().filter_map(|name| self.run.slot(name)).collect()
     }
 
     /// Returns why a node is stopped or frozen.
@@ -79,10 +87,10 @@ impl<'r> Servers<'r> {
     }
 
     /// Returns a server's view if it leads, runs and has contact with a quorum.
-    fn leads(&self, slot: Slot, at: Nanos) -> Option<&'r Line> {
-        let view = self.view(slot, at).filter(|view| view.text("leader") == view.node())?;
-        let mut expiries = self.run.at("lease expired", slot, at..=self.run.end);
-        let is_cut_off = expiries.next().is_some_and(|line| line.number("contact_ns") <= at);
+    fn leads(&self, slot: Slot, at: Nanos) -> Option<Seen<'r, RaftView>> {
+        let view = self.view(slot, at).filter(|view| view.leader == view.node())?;
+        let mut expiries = self.run.at::<LeaseExpired>(slot, at..=self.run.end);
+        let is_cut_off = expiries.next().is_some_and(|line| line.contact_ns <= at);
         (!is_cut_off && self.down(slot, at).is_none()).then_some(view)
     }
 
@@ -97,14 +105,14 @@ impl<'r> Servers<'r> {
         slot: Slot,
         at: Nanos,
         is_meant: impl Fn(ProgramFault) -> bool,
-    ) -> Option<&'r Line> {
+    ) -> Option<Seen<'r, Script>> {
         let name = self.run.plan.cluster.name(slot);
-        self.run.lines("script", 0..=at).rfind(|line| {
-            let is_active = self.run.entry(line.event()).is_some_and(|entry| {
+        self.run.lines::<Script>(0..=at).rfind(|line| {
+            let is_active = self.run.entry(line.id()).is_some_and(|entry| {
                 matches!(entry.action, Action::Program { fault, .. } if is_meant(fault))
                     && entry.duration.is_none_or(|length| at < line.time + length)
             });
-            is_active && line.text("what") != "end" && line.list("nodes").any(|node| node == name)
+            is_active && line.what != ScriptStep::Ends && line.acts_on(&name)
         })
     }
 
@@ -113,12 +121,11 @@ impl<'r> Servers<'r> {
         let is_slow =
             |fault| matches!(fault, ProgramFault::Disk(t) if t.is_none_or(|t| t >= limit));
         let script = self.fault(slot, at, is_slow)?;
-        let verb = match self.run.entry(script.event())?.action {
+        let verb = match self.run.entry(script.id())?.action {
             Action::Program { fault: ProgramFault::Disk(None), .. } => "froze",
             _ => "slowed down",
         };
-        let sentence =
-            format!("`{}` {verb} the disk of {}", script.event(), self.run.name(slot, at));
+        let sentence = format!("`{}` {verb} the disk of {}", script.id(), self.run.name(slot, at));
         Some(Blame::new(DISK, sentence).by(Some(script)))
     }
 
@@ -131,7 +138,7 @@ impl<'r> Servers<'r> {
             |slot, open| self.fault(slot, at, |f| matches!(f, ProgramFault::Port(d) if d != open));
         if let Some(script) = port(to, Direction::From).or_else(|| port(from, Direction::To)) {
             let [from, to] = [from, to].map(|slot| self.run.name(slot, at));
-            let sentence = format!("`{}` blocked RPCs from {from} to {to}", script.event());
+            let sentence = format!("`{}` blocked RPCs from {from} to {to}", script.id());
             return Some(Blame::new(BLOCKED_RPC, sentence).by(Some(script)));
         }
         self.run.path_fault(from, to, at).filter(|blame| {
@@ -147,16 +154,16 @@ impl<'r> Servers<'r> {
     }
 
     /// Returns why a server cannot get the vote of a voter in its view.
-    fn vote(&self, view: &Line, voter: Slot, at: Nanos) -> Option<Blame> {
+    fn vote(&self, view: Seen<'_, RaftView>, voter: Slot, at: Nanos) -> Option<Blame> {
         let address = || {
-            self.listed(view, "outdated").contains(&voter).then_some(())?;
+            self.listed(&view.outdated).contains(&voter).then_some(())?;
             let moves = |action: &Action| action.restart().is_some_and(|r| r.1.new_address);
             let (script, name) = (self.run.script_on(voter, at, moves), self.run.name(voter, at));
             let sentence = format!("{} gave {name} a new address", source(script, "A restart"));
             let step = view.step(format!("Still dials the old address of {name}"));
             Some(Blame::new(NEW_ADDRESSES, sentence).by(script).with(step))
         };
-        let call = self.call(view.slot?, voter, at).filter(is_total);
+        let call = self.call(view.slot, voter, at).filter(is_total);
         call.or_else(address)
             .or_else(|| self.disk(voter, at, self.settings.config.raft.election_timeout))
     }
@@ -165,12 +172,12 @@ impl<'r> Servers<'r> {
     fn no_quorum(&self, home: u16, at: Nanos) -> Option<Blame> {
         let run = self.run;
         let running = self.of(home).filter(|slot| self.down(*slot, at).is_none());
-        let views: Vec<&Line> = running.filter_map(|slot| self.view(slot, at)).collect();
+        let views: Vec<_> = running.filter_map(|slot| self.view(slot, at)).collect();
         let ballots = views.iter().filter_map(|view| {
-            let voters = self.listed(view, "voters");
-            voters.contains(&view.slot?).then_some(())?;
+            let voters = self.listed(&view.voters);
+            voters.contains(&view.slot).then_some(())?;
             let missing: Vec<Blame> =
-                voters.iter().filter_map(|v| self.vote(view, *v, at)).collect();
+                voters.iter().filter_map(|v| self.vote(*view, *v, at)).collect();
             Some((*view, voters, missing))
         });
         let lack = |(_, voters, missing): &(_, Vec<Slot>, Vec<Blame>)| {
@@ -202,32 +209,31 @@ impl<'r> Servers<'r> {
         if [NEW_ADDRESSES, DISK, BLOCKED_RPC].contains(&blame.cause) {
             return Some(blame.so(summary));
         }
-        let is_spare = |other: &Slot| {
-            !voters.contains(other)
-                && view.slot.is_some_and(|own| self.call(own, *other, at).is_none())
-        };
-        let Some(spare) = views.iter().filter_map(|view| view.slot).find(is_spare) else {
+        let is_spare =
+            |other: &Slot| !voters.contains(other) && self.call(view.slot, *other, at).is_none();
+        let Some(spare) = views.iter().map(|view| view.slot).find(is_spare) else {
             return Some(blame.leads_to(LOST_QUORUM, summary));
         };
         let name = run.name(spare, at);
-        let change = run.lines("raft configuration", 0..=at).rfind(|l| is_about(run, l, spare));
-        let step = change.map(|line| match line.text("command") {
-            "RemoveServer" => line.step(format!("Removes {name} from the Raft configuration")),
+        let change =
+            run.lines::<RaftConfiguration>(0..=at).rfind(|l| is_about(run, &l.about, spare));
+        let step = change.map(|line| match line.command {
+            Change::Remove(_) => line.step(format!("Removes {name} from the Raft configuration")),
             _ => line.step(format!("Adds {name} as a non-voter")),
         });
         Some(blame.leads_to(NON_VOTER, format!("{summary}, and {name} had no vote")).and(step))
     }
 
     /// Returns why none of the running servers is a voter.
-    fn no_voter(&self, home: u16, views: &[&Line], at: Nanos) -> Option<Blame> {
+    fn no_voter(&self, home: u16, views: &[Seen<'_, RaftView>], at: Nanos) -> Option<Blame> {
         let run = self.run;
         let wipes = |action: &Action| action.restart().is_some_and(|restart| restart.1.wipe_data);
-        let empty = views.iter().filter(|view| view.text("voters").is_empty());
-        let mut wiped = empty.clone().filter_map(|v| Some((v, run.script_on(v.slot?, at, wipes)?)));
+        let empty = views.iter().filter(|view| view.voters.0.is_empty());
+        let mut wiped = empty.clone().filter_map(|v| Some((v, run.script_on(v.slot, at, wipes)?)));
         if let Some((view, script)) = wiped.next() {
             let sentence = format!(
                 "`{}` wiped the data of {}, and no running server was a voter",
-                script.event(),
+                script.id(),
                 view.node()
             );
             return Some(
@@ -255,14 +261,14 @@ impl<'r> Servers<'r> {
     fn deposed(&self, old: Slot, at: Nanos, until: Nanos) -> Option<Blame> {
         let (run, raft) = (self.run, self.settings.config.raft);
         let (name, before) = (run.name(old, at), at.saturating_sub(1));
-        let born = run.at("started", old, 0..=before).next_back().map_or(0, |line| line.time);
+        let born = run.born(old, before).unwrap_or(0);
         if let Some(leaving) = self.leaving(old, born, at) {
             return Some(leaving.leads_to(
                 NO_TRANSFER,
                 "This server was the leader and did not transfer leadership",
             ));
         }
-        let stopped = run.at("stopped", old, at..=at).next().map(|line| run.stop(line));
+        let stopped = run.at::<Stopped>(old, at..=at).next().map(|line| run.stop(line));
         if let Some(fault) = stopped.or_else(|| self.down(old, at)) {
             let cause =
                 if fault.cause == evidence::FROZEN { FROZEN_LEADER } else { CRASHED_LEADER };
@@ -271,10 +277,10 @@ impl<'r> Servers<'r> {
                 "This server was the leader, and `raft_multiplier` makes followers wait at least {timeout}"
             )));
         }
-        let mut expiries = run.at("lease expired", old, at..=until);
-        if let Some(expired) = expiries.find(|line| line.number("contact_ns") <= at) {
+        let mut expiries = run.at::<LeaseExpired>(old, at..=until);
+        if let Some(expired) = expiries.find(|line| line.contact_ns <= at) {
             let (mut votes, late) = (Votes::default(), expired.time.saturating_sub(1));
-            let voters = self.listed(self.view(old, late)?, "voters");
+            let voters = self.listed(&self.view(old, late)?.voters);
             for voter in voters.into_iter().filter(|voter| *voter != old) {
                 // A voter that was already missing did not break the quorum.
                 let is_old = self.call(old, voter, at.saturating_sub(raft.leader_lease_timeout));
@@ -293,31 +299,29 @@ impl<'r> Servers<'r> {
             );
         }
         // Otherwise, the leader met a higher term, in a response or in a request.
-        let newer = run.at("newer term", old, at..=at).next();
-        let is_rival = |line: &&Line| match newer {
-            Some(newer) => line.slot == run.slot(newer.text("about")),
-            None => line.slot.is_some_and(|s| s != old && self.home(s) == self.home(old)),
+        let newer = run.at::<NewerTerm>(old, at..=at).next();
+        let is_rival = |line: &Seen<'_, RaftRole>| match newer {
+            Some(newer) => is_about(run, &newer.about, line.slot),
+            None => line.slot != old && self.home(line.slot) == self.home(old),
         };
-        let rival = run
-            .lines("raft role", 0..=at)
-            .rfind(|l| is_rival(l) && l.text("role") == "candidate")?;
-        let slot = rival.slot?;
-        let followed =
-            run.at("raft view", slot, 0..=rival.time).rfind(|v| !v.text("leader").is_empty());
-        let mut campaigns = run.at("raft role", slot, followed.map_or(0, |view| view.time)..=at);
-        let first = campaigns.find(|line| line.text("role") == "candidate").unwrap_or(rival);
+        let rival =
+            run.lines::<RaftRole>(0..=at).rfind(|l| is_rival(l) && l.role == Role::Candidate)?;
+        let slot = rival.slot;
+        let followed = run.at::<RaftView>(slot, 0..=rival.time).rfind(|v| !v.leader.is_empty());
+        let mut campaigns = run.at::<RaftRole>(slot, followed.map_or(0, |view| view.time)..=at);
+        let first = campaigns.find(|line| line.role == Role::Candidate).unwrap_or(rival);
         let silence = first.time.saturating_sub(raft.heartbeat_timeout);
         let fault = prevailing(silence, first.time, |at| self.call(old, slot, at));
-        let (node, term) = (rival.node(), rival.number("term"));
+        let (node, term) = (rival.node(), rival.term);
         let sentence =
             format!("{node} campaigned up to term {term}, and then deposed the leader {name}");
-        let stepped_down = newer.or_else(|| run.at("raft role", old, at..=at).next());
+        let stepped_down =
+            newer.map(Seen::any).or_else(|| run.tagged(RaftRole::TAG, Some(old), at..=at).next());
         let blame = match fault {
             Some(fault) => fault.leads_to(HIGHER_TERM, sentence),
             None => Blame::new(HIGHER_TERM, sentence),
         };
-        let campaigns =
-            [first, rival].map(|l| l.step(format!("Campaigns in term {}", l.number("term"))));
+        let campaigns = [first, rival].map(|l| l.step(format!("Campaigns in term {}", l.term)));
         Some(
             blame
                 .and(campaigns)
@@ -327,7 +331,7 @@ impl<'r> Servers<'r> {
 
     /// Blames the event that made a server begin to leave in a period.
     pub fn leaving(&self, slot: Slot, from: Nanos, until: Nanos) -> Option<Blame> {
-        let line = self.run.at("server leaving", slot, from..=until).next_back()?;
+        let line = self.run.at::<ServerLeaving>(slot, from..=until).next_back()?;
         let leaves =
             |action: &Action| action.starts_processes() || matches!(action, Action::Leave { .. });
         let script = self.run.script_on(slot, line.time, leaves);
@@ -350,25 +354,18 @@ impl<'r> Servers<'r> {
         };
         let is_blocked = 3 * blocked as u64 > super::MOMENTS;
         let blame = if is_blocked { quorum() } else { trigger().or_else(quorum) };
-        let is_local = |line: &&Line| line.slot.is_some_and(|slot| self.home(slot) == home);
+        let is_local = |slot| self.home(slot) == home;
         let roles = |role| {
-            run.lines("raft role", from..=until)
-                .filter(is_local)
-                .filter(move |l| l.text("role") == role)
+            run.lines::<RaftRole>(from..=until).filter(move |l| is_local(l.slot) && l.role == role)
         };
         let steps = [
-            roles("candidate")
-                .next()
-                .map(|l| l.step(format!("Campaigns in term {}", l.number("term")))),
-            run.lines("vote refused", from..=until).find(is_local).map(|line| {
-                line.step(format!(
-                    "Refuses to vote for {}: it still has a leader",
-                    line.text("about")
-                ))
+            roles(Role::Candidate).next().map(|l| l.step(format!("Campaigns in term {}", l.term))),
+            run.lines::<VoteRefused>(from..=until).find(|l| is_local(l.slot)).map(|line| {
+                line.step(format!("Refuses to vote for {}: it still has a leader", line.about))
             }),
-            roles("leader")
+            roles(Role::Leader)
                 .next_back()
-                .map(|l| l.step(format!("Becomes leader in term {}", l.number("term")))),
+                .map(|l| l.step(format!("Becomes leader in term {}", l.term))),
         ];
         Some(blame.unwrap_or_else(Blame::unknown).and(steps.into_iter().flatten()))
     }

@@ -14,7 +14,9 @@ use wavetank_protocol::{
 use wavetank_reports::report::{Run, RunMetric};
 use wavetank_sim_core::{
     Slot,
+    metrics::{self, Topic},
     plan::{self, Action, AppAction},
+    threshold::Aggregate,
 };
 
 use super::{
@@ -49,10 +51,10 @@ const SILENCE: Replication = Replication {
 };
 
 const DUPLICATE: Kind = Kind {
-    metric: "notifications.duplicates",
+    metric: &metrics::NOTIFICATIONS_DUPLICATES,
     name: "duplicate notification",
-    thresholds: &["notifications.duplicates"],
-    figure: "count",
+    thresholds: &[Topic::Duplicates],
+    figure: (None, Aggregate::Count),
     remedies: &["peer_timeout*4", "push_pull_interval/6"],
     find: duplicates,
     routine: |_| None,
@@ -60,9 +62,9 @@ const DUPLICATE: Kind = Kind {
 };
 
 const MISSED_SILENCE: Kind = Kind {
-    metric: "silences.missed",
+    metric: &metrics::SILENCES_MISSED,
     name: "missed silence",
-    thresholds: &["silences."],
+    thresholds: &[Topic::SilenceDelivery, Topic::LateSilences, Topic::MissedSilences],
     remedies: &["push_pull_interval/6"],
     find: Kind::incidents,
     explain: |run, problem, steps| {
@@ -73,18 +75,18 @@ const MISSED_SILENCE: Kind = Kind {
 
 pub(super) const KINDS: &[Kind] = &[
     Kind {
-        metric: "notifications.missed",
+        metric: &metrics::NOTIFICATIONS_MISSED,
         name: "lost notification",
-        thresholds: &["notifications.missed", "notifications.time"],
+        thresholds: &[Topic::MissedNotifications, Topic::NotificationTime],
         remedies: &[],
         find: Kind::incidents,
         explain: |run, problem, steps| lost(run, problem, steps).unwrap_or_else(Blame::unknown),
         ..DUPLICATE
     },
     Kind {
-        metric: "notifications.silenced",
+        metric: &metrics::NOTIFICATIONS_SILENCED,
         name: "ignored silence",
-        thresholds: &["notifications.silenced"],
+        thresholds: &[Topic::IgnoredSilences],
         remedies: &["push_pull_interval/12", "group_wait*4"],
         find: Kind::incidents,
         explain: |run, problem, steps| ignored(run, problem, steps).unwrap_or_else(Blame::unknown),
@@ -93,9 +95,9 @@ pub(super) const KINDS: &[Kind] = &[
     DUPLICATE,
     MISSED_SILENCE,
     Kind {
-        metric: "silences.t100",
+        metric: &metrics::SILENCES_T100,
         name: "slow silence",
-        figure: "avg",
+        figure: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(store::due(plan)),
         ..MISSED_SILENCE
@@ -104,7 +106,7 @@ pub(super) const KINDS: &[Kind] = &[
 
 /// Lists the duplicates, each from the first to the second delivery. These may be simultaneous.
 fn duplicates(kind: &Kind, run: &Run) -> Vec<Problem> {
-    let metric = "notifications.duplicates.after";
+    let metric = metrics::NOTIFICATIONS_DUPLICATES_AFTER.name;
     let gaps = run.metrics.get(metric).into_iter().flat_map(RunMetric::samples);
     let mut all: Vec<Problem> = gaps
         .zip(run.origins.get(metric).into_iter().flatten())

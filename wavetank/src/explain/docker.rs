@@ -2,7 +2,11 @@
 
 use wavetank_protocol::time::MINUTE;
 use wavetank_reports::report::Run;
-use wavetank_sim_core::expectation::Deadline;
+use wavetank_sim_core::{
+    expectation::Deadline,
+    metrics::{self, Topic},
+    threshold::Aggregate,
+};
 
 use super::{
     Kind, Problem, Step, causes,
@@ -49,10 +53,10 @@ const ENDPOINT: Replication = Replication {
 };
 
 const LOST: Kind = Kind {
-    metric: "endpoints.lost",
+    metric: &metrics::ENDPOINTS_LOST,
     name: "lost endpoint",
-    thresholds: &["endpoints.lost"],
-    figure: "count",
+    thresholds: &[Topic::LostContainers],
+    figure: (None, Aggregate::Count),
     remedies: &["suspicion_mult*4"],
     find: Kind::incidents,
     routine: |_| None,
@@ -60,9 +64,9 @@ const LOST: Kind = Kind {
 };
 
 const MISSED: Kind = Kind {
-    metric: "endpoints.missed",
+    metric: &metrics::ENDPOINTS_MISSED,
     name: "missed container",
-    thresholds: &["endpoints.missed", "endpoints.t"],
+    thresholds: &[Topic::MissedContainers, Topic::NewContainers],
     remedies: &["bulk_sync_interval/3", "retransmit_mult*2"],
     explain: |run, problem, steps| {
         ENDPOINT.explain(run, problem, steps).unwrap_or_else(Blame::unknown)
@@ -71,10 +75,10 @@ const MISSED: Kind = Kind {
 };
 
 const STALE: Kind = Kind {
-    metric: "endpoints.stale",
+    metric: &metrics::ENDPOINTS_STALE,
     name: "stale endpoint",
-    thresholds: &["endpoints.stale"],
-    figure: "endpoints.stale.time:avg",
+    thresholds: &[Topic::StaleContainers],
+    figure: (Some(&metrics::ENDPOINTS_STALE_TIME), Aggregate::Mean),
     find: |kind, run| stale_endpoints(kind, run, false),
     routine: |plan| Some(store::due(plan)),
     explain: |run, problem, steps| stale(run, problem, steps).unwrap_or_else(Blame::unknown),
@@ -96,9 +100,9 @@ pub(super) const KINDS: &[Kind] = &[
         ..STALE
     },
     Kind {
-        metric: "endpoints.t100",
+        metric: &metrics::ENDPOINTS_T100,
         name: "slow container",
-        figure: "avg",
+        figure: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: STALE.routine,
         ..MISSED

@@ -11,7 +11,9 @@ use wavetank_protocol::{
 use wavetank_reports::report::Run;
 use wavetank_sim_core::{
     expectation::Deadline,
+    metrics::{self, Topic},
     plan::{Action, SerfAction, Start},
+    threshold::Aggregate,
 };
 
 use super::{
@@ -43,10 +45,10 @@ causes! {
 const PROBES: usize = 10;
 
 const FALSE_POSITIVE: Kind = Kind {
-    metric: "false_positives.episodes",
+    metric: &metrics::FALSE_POSITIVES,
     name: "false positive",
-    thresholds: &["false_positives", "convergence", "member.flap", "resurrections"],
-    figure: "count",
+    thresholds: &[Topic::FalsePositives, Topic::Convergence, Topic::Flapping],
+    figure: (None, Aggregate::Count),
     remedies: &["suspicion_mult*2", "suspicion_mult*4", "indirect_checks*2"],
     find: Kind::incidents,
     routine: |_| None,
@@ -56,10 +58,10 @@ const FALSE_POSITIVE: Kind = Kind {
 };
 
 const SPLIT: Kind = Kind {
-    metric: "heal",
+    metric: &metrics::HEAL,
     name: "unhealed partition",
-    thresholds: &["heal", "convergence", "reconnect."],
-    figure: "avg",
+    thresholds: &[Topic::Recovery, Topic::Convergence],
+    figure: (None, Aggregate::Mean),
     remedies: &[],
     find: |kind, run| splits(kind, run, true),
     routine: |_| None,
@@ -75,18 +77,18 @@ pub(super) const VIEW: Kind = Kind {
 
 pub(super) const KINDS: &[Kind] = &[
     Kind {
-        metric: "foreign_members",
+        metric: &metrics::FOREIGN_MEMBERS,
         name: "foreign member",
-        thresholds: &["foreign_members"],
+        thresholds: &[Topic::MergedClusters],
         remedies: &[],
         explain: |run, problem, steps| foreign(run, problem, steps).unwrap_or_else(Blame::unknown),
         ..FALSE_POSITIVE
     },
     SPLIT,
     Kind {
-        metric: "name_conflicts",
+        metric: &metrics::NAME_CONFLICTS,
         name: "name conflict",
-        thresholds: &["name_conflicts", "convergence"],
+        thresholds: &[Topic::NameConflicts, Topic::Convergence],
         remedies: &[],
         explain: |run, problem, _| {
             run.identity_fault(&problem.subject, problem.from_ns..=run.end)
@@ -96,21 +98,21 @@ pub(super) const KINDS: &[Kind] = &[
     },
     FALSE_POSITIVE,
     Kind {
-        metric: "partition_deaths",
+        metric: &metrics::PARTITION_DEATHS,
         name: "partition death",
-        thresholds: &["partition_deaths"],
+        thresholds: &[Topic::PartitionDeaths],
         ..FALSE_POSITIVE
     },
     Kind {
-        metric: "stale_deaths.records",
+        metric: &metrics::STALE_DEATHS,
         name: "post-partition false positive",
-        thresholds: &["stale_deaths"],
+        thresholds: &[Topic::PostPartition],
         ..FALSE_POSITIVE
     },
     Kind {
-        metric: "left_as_failed",
+        metric: &metrics::LEFT_AS_FAILED,
         name: "failed leave",
-        thresholds: &["left_as_failed"],
+        thresholds: &[Topic::MissedLeaves],
         remedies: &["leave_propagate_delay*3", "retransmit_mult*2"],
         explain: |run, problem, steps| {
             failed_leave(run, problem, steps).unwrap_or_else(Blame::unknown)
@@ -124,10 +126,10 @@ pub(super) const KINDS: &[Kind] = &[
         ..SPLIT
     },
     Kind {
-        metric: "detection.all",
+        metric: &metrics::DETECTION_ALL,
         name: "slow failure detection",
-        thresholds: &["detection."],
-        figure: "avg",
+        thresholds: &[Topic::Detection],
+        figure: (None, Aggregate::Mean),
         remedies: &[],
         find: Kind::delays,
         routine: |plan| {
@@ -141,7 +143,8 @@ pub(super) const KINDS: &[Kind] = &[
 /// Lists the partitions that never healed, or those that did. Each gets the pair of nodes that stayed
 /// apart the longest.
 fn splits(kind: &Kind, run: &Run, never: bool) -> Vec<Problem> {
-    let deaths = ["partition_deaths", "stale_deaths.records", "false_positives.episodes"];
+    let deaths =
+        [metrics::PARTITION_DEATHS.name, metrics::STALE_DEATHS.name, metrics::FALSE_POSITIVES.name];
     let mut heals = kind.periods(run);
     heals.retain(|heal| heal.until_ns.is_none() == never);
     heals.retain_mut(|heal| {

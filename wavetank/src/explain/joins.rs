@@ -1,7 +1,12 @@
 //! Explains failed joins, and runs that end with wrong member lists for no other reported reason.
 
 use wavetank_protocol::swim::StreamKind;
-use wavetank_sim_core::{plan::Action, watch::StreamStage};
+use wavetank_sim_core::{
+    metrics::{self, Topic},
+    plan::Action,
+    threshold::Aggregate,
+    watch::StreamStage,
+};
 
 use super::{
     Kind, Problem, Step, causes,
@@ -17,10 +22,10 @@ causes! {
 }
 
 pub(super) const KINDS: &[Kind] = &[Kind {
-    metric: "convergence",
+    metric: &metrics::CONVERGENCE,
     name: "unconverged run",
-    thresholds: &["convergence", "joins.", "merges."],
-    figure: "avg",
+    thresholds: &[Topic::Convergence, Topic::Joins],
+    figure: (None, Aggregate::Mean),
     remedies: &[],
     find: |kind, run| {
         let is_reported = run.troubles.iter().any(|incident| incident.until.is_none());

@@ -41,7 +41,11 @@ use wavetank_reports::{
     report::{Run, RunMetric},
 };
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::plan::Plan;
+use wavetank_sim_core::{
+    metrics::{self, Metric, Topic},
+    plan::Plan,
+    threshold::Aggregate,
+};
 
 use evidence::Blame;
 use recording::Recording;
@@ -94,13 +98,13 @@ use causes;
 #[derive(Clone, Copy)]
 struct Kind {
     /// The metric that counts or measures it.
-    metric: &'static str,
+    metric: &'static Metric,
     /// The singular name.
     name: &'static str,
-    /// Prefixes of the metrics whose failed thresholds make this kind rank first.
-    thresholds: &'static [&'static str],
-    /// The aggregation of `metric` by which remedies are evaluated, or another `METRIC:AGG`.
-    figure: &'static str,
+    /// The topics whose failed thresholds make this kind rank first.
+    thresholds: &'static [Topic],
+    /// The metric by which remedies are evaluated, if it is not `metric`, and its aggregation.
+    figure: (Option<&'static Metric>, Aggregate),
     /// Changes that may help with any cause, in the syntax of [`Cause::remedies`].
     remedies: &'static [&'static str],
     /// Lists the problems in a run, worst first.
@@ -120,14 +124,19 @@ impl Kind {
         Self::all().find(|kind| kind.name == problem.kind).unwrap_or(&gossip::VIEW)
     }
 
+    /// Returns whether this kind accounts for a failed threshold on the metric with this name.
+    fn covers(&self, name: &str) -> bool {
+        metrics::metric(name).is_some_and(|metric| self.thresholds.contains(&metric.topic))
+    }
+
     /// Returns a problem of this kind without any details.
     fn problem(&self, seed: u64) -> Problem {
-        Problem { seed, metric: self.metric, kind: self.name, ..Problem::default() }
+        Problem { seed, metric: self.metric.name, kind: self.name, ..Problem::default() }
     }
 
     /// Lists the incidents of the metric.
     fn incidents(&self, run: &Run) -> Vec<Problem> {
-        let own = run.troubles.iter().filter(|own| own.metric == self.metric && own.count > 0);
+        let own = run.troubles.iter().filter(|own| own.metric == self.metric.name && own.count > 0);
         let mut own: Vec<_> = own.collect();
         own.sort_by_key(|own| (own.until.is_some(), Reverse((own.held, own.count))));
         let problem = |own: &wavetank_sim_core::outcome::Incident| Problem {
@@ -143,8 +152,8 @@ impl Kind {
 
     /// Lists the samples of the metric that are not zero.
     fn periods(&self, run: &Run) -> Vec<Problem> {
-        let values = run.metrics.get(self.metric).into_iter().flat_map(RunMetric::samples);
-        let origins = run.origins.get(self.metric).into_iter().flatten();
+        let values = run.metrics.get(self.metric.name).into_iter().flat_map(RunMetric::samples);
+        let origins = run.origins.get(self.metric.name).into_iter().flatten();
         let samples = values.zip(origins).filter(|(value, _)| *value != Some(0));
         let mut all: Vec<Problem> = samples
             .map(|(value, origin)| Problem {
@@ -180,18 +189,18 @@ pub fn all_causes() -> impl Iterator<Item = &'static Cause> {
 
 /// Returns the name and the metric of each kind of problem.
 pub fn all_kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
-    Kind::all().map(|kind| (kind.name, kind.metric))
+    Kind::all().map(|kind| (kind.name, kind.metric.name))
 }
 
 /// Returns whether any kind of problem accounts for a failed threshold on this metric.
 pub fn covers(metric: &str) -> bool {
-    Kind::all().flat_map(|kind| kind.thresholds).any(|prefix| metric.starts_with(prefix))
+    Kind::all().any(|kind| kind.covers(metric))
 }
 
 /// Returns whether a problem counts toward a metric, such as a leaderless period toward
 /// `leader.downtime`.
 pub fn concerns(problem: &Problem, metric: &str) -> bool {
-    Kind::of(problem).thresholds.iter().any(|prefix| metric.starts_with(prefix))
+    Kind::of(problem).covers(metric)
 }
 
 /// Lists the problems in a report, worst first: those behind a failed threshold, then other problems,
@@ -201,8 +210,7 @@ pub fn problems(plan: &Plan, report: &Report) -> Vec<Problem> {
         report.thresholds.iter().filter(|t| !t.passed).map(|t| t.metric.as_str()).collect();
     let mut all = Vec::new();
     for (index, kind) in Kind::all().enumerate() {
-        let has_failed = |prefix: &&str| failed.iter().any(|metric| metric.starts_with(prefix));
-        let has_failed = kind.thresholds.iter().any(has_failed);
+        let has_failed = failed.iter().any(|metric| kind.covers(metric));
         let routine = (kind.routine)(plan);
         for run in &report.runs {
             for (rank, mut problem) in (kind.find)(kind, run).into_iter().enumerate() {

@@ -115,9 +115,7 @@ pub fn test_remedies(
         }
     }
     let kind = Kind::of(problem);
-    let figure = Figure::parse(kind.figure)
-        .or_else(|_| Figure::parse(&format!("{}:{}", kind.metric, kind.figure)))
-        .map_err(Error::Runtime)?;
+    let figure = Figure::new(kind.figure.0.unwrap_or(kind.metric), kind.figure.1);
     // With the fewest seeds, the tests may use two cores' worth of the budget.
     let most = seeds.map_or(2 * EFFECTS / (effects.max(1) * SEEDS.0), |_| u64::MAX);
     sides.truncate(most.clamp(1, sides.len() as u64) as usize);
@@ -153,7 +151,7 @@ pub fn test_remedies(
         // A change that only moves deadlines past the end of the run has not helped.
         let [pending_before, pending_after] = [&reports[0], report].map(pending);
         let postponed = pending_after.saturating_sub(pending_before);
-        let is_postponed = figure.metric.name.ends_with("missed")
+        let is_postponed = figure.metric.counts_missed_messages()
             && change.events.is_some_and(|[before, after]| after + 2 * postponed >= before);
         let verdict =
             if verdict == Verdict::Better && is_postponed { Verdict::None } else { verdict };

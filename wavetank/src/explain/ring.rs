@@ -7,7 +7,9 @@ use std::ops::RangeInclusive;
 use wavetank_protocol::{Nanos, time::SECOND};
 use wavetank_sim_core::{
     Slot,
+    metrics::{self, Topic},
     plan::{Action, EntryIndex},
+    threshold::Aggregate,
 };
 
 use super::{
@@ -50,10 +52,10 @@ const CHANGE: Replication = Replication {
 };
 
 const UNHEALTHY: Kind = Kind {
-    metric: "ring.unhealthy",
+    metric: &metrics::RING_UNHEALTHY,
     name: "falsely unhealthy instance",
-    thresholds: &["ring.unhealthy", "ring.dropped"],
-    figure: "count",
+    thresholds: &[Topic::UnhealthyInstances],
+    figure: (None, Aggregate::Count),
     remedies: &["heartbeat_timeout*4"],
     find: Kind::incidents,
     routine: |_| None,
@@ -61,9 +63,9 @@ const UNHEALTHY: Kind = Kind {
 };
 
 const MISSED: Kind = Kind {
-    metric: "ring.missed",
+    metric: &metrics::RING_MISSED,
     name: "missed ring change",
-    thresholds: &["ring.missed", "ring.t"],
+    thresholds: &[Topic::MissedRingUpdates, Topic::RingUpdates],
     remedies: &["push_pull_interval/3"],
     explain: |run, problem, steps| {
         CHANGE.explain(run, problem, steps).unwrap_or_else(Blame::unknown)
@@ -73,9 +75,9 @@ const MISSED: Kind = Kind {
 
 pub(super) const KINDS: &[Kind] = &[
     Kind {
-        metric: "ring.quorum_lost",
+        metric: &metrics::RING_QUORUM_LOST,
         name: "lost write quorum",
-        thresholds: &["ring.quorum_lost"],
+        thresholds: &[Topic::QuorumLoss],
         // A longer `heartbeat_timeout` would only hide stopped instances.
         remedies: &[],
         explain: |run, problem, steps| quorum(run, problem, steps).unwrap_or_else(Blame::unknown),
@@ -83,18 +85,18 @@ pub(super) const KINDS: &[Kind] = &[
     },
     UNHEALTHY,
     Kind {
-        metric: "ring.gone",
+        metric: &metrics::RING_GONE,
         name: "leftover instance",
-        thresholds: &["ring.gone"],
+        thresholds: &[Topic::StaleInstances],
         remedies: &[],
         explain: |run, problem, steps| leftover(run, problem, steps).unwrap_or_else(Blame::unknown),
         ..UNHEALTHY
     },
     MISSED,
     Kind {
-        metric: "ring.t100",
+        metric: &metrics::RING_T100,
         name: "slow ring change",
-        figure: "avg",
+        figure: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(store::due(plan)),
         ..MISSED

@@ -14,7 +14,9 @@ use wavetank_protocol::{Nanos, formulas::retransmit_limit, message::MessageKind,
 use wavetank_sim_core::{
     Slot,
     expectation::Deadline,
+    metrics::{self, Metric, Topic},
     plan::{Action, Plan},
+    threshold::Aggregate,
 };
 
 use super::{
@@ -37,16 +39,16 @@ causes! {
 }
 
 pub(super) const fn missed(
-    metric: &'static str,
+    metric: &'static Metric,
     name: &'static str,
-    thresholds: &'static [&'static str],
+    thresholds: &'static [Topic],
 ) -> Kind {
     let remedies = &["retransmit_mult*2", "broadcast_mult*2", "push_pull_interval/3"];
     Kind {
         metric,
         name,
         thresholds,
-        figure: "count",
+        figure: (None, Aggregate::Count),
         remedies,
         find: Kind::incidents,
         routine: |_| None,
@@ -55,12 +57,12 @@ pub(super) const fn missed(
 }
 
 pub(super) const fn slow(
-    metric: &'static str,
+    metric: &'static Metric,
     name: &'static str,
-    thresholds: &'static [&'static str],
+    thresholds: &'static [Topic],
 ) -> Kind {
     Kind {
-        figure: "avg",
+        figure: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(due(plan)),
         ..missed(metric, name, thresholds)
@@ -86,14 +88,26 @@ pub(super) fn due(plan: &Plan) -> Nanos {
 }
 
 pub(super) const KINDS: &[Kind] = &[
-    missed("missed", "missed update", &["missed", "dissemination."]),
-    missed("event.missed", "missed event", &["event."]),
-    missed("query.missed", "missed query", &["query."]),
-    missed("broadcast.missed", "missed broadcast", &["broadcast."]),
-    slow("dissemination.t100", "slow update", &["dissemination."]),
-    slow("event.t100", "slow event", &["event."]),
-    slow("query.t100", "slow query", &["query."]),
-    slow("broadcast.t100", "slow broadcast", &["broadcast."]),
+    missed(&metrics::MISSED, "missed update", &[Topic::MissedUpdates, Topic::Dissemination]),
+    missed(&metrics::EVENT_MISSED, "missed event", &[Topic::EventDelivery, Topic::MissedEvents]),
+    missed(
+        &metrics::QUERY_MISSED,
+        "missed query",
+        &[Topic::QueryDelivery, Topic::QueryReplies, Topic::MissedQueries],
+    ),
+    missed(
+        &metrics::BROADCAST_MISSED,
+        "missed broadcast",
+        &[Topic::Broadcasts, Topic::MissedBroadcasts],
+    ),
+    slow(&metrics::DISSEMINATION_T100, "slow update", &[Topic::Dissemination]),
+    slow(&metrics::EVENT_T100, "slow event", &[Topic::EventDelivery, Topic::MissedEvents]),
+    slow(
+        &metrics::QUERY_T100,
+        "slow query",
+        &[Topic::QueryDelivery, Topic::QueryReplies, Topic::MissedQueries],
+    ),
+    slow(&metrics::BROADCAST_T100, "slow broadcast", &[Topic::Broadcasts, Topic::MissedBroadcasts]),
 ];
 
 /// A message on its way to one node.

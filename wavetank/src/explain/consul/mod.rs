@@ -10,7 +10,13 @@ mod servers;
 
 use wavetank_applications::consul::WRITE_INTERVAL;
 use wavetank_protocol::{Nanos, time::SECOND};
-use wavetank_sim_core::{Slot, expectation::Deadline, plan::Plan};
+use wavetank_sim_core::{
+    Slot,
+    expectation::Deadline,
+    metrics::{self, Topic},
+    plan::Plan,
+    threshold::Aggregate,
+};
 
 use super::{
     Kind, Problem, Step, causes,
@@ -66,10 +72,10 @@ macro_rules! with_servers {
 }
 
 const OVERLAP: Kind = Kind {
-    metric: "locks.overlaps",
+    metric: &metrics::LOCKS_OVERLAPS,
     name: "doubly held lock",
-    thresholds: &["locks.overlap", "locks.stop_time"],
-    figure: "count",
+    thresholds: &[Topic::TwoHolders],
+    figure: (None, Aggregate::Count),
     remedies: &[],
     find: Kind::incidents,
     routine: |_| None,
@@ -77,10 +83,10 @@ const OVERLAP: Kind = Kind {
 };
 
 const STALE: Kind = Kind {
-    metric: "dns.stale_time",
+    metric: &metrics::DNS_STALE_TIME,
     name: "stale DNS answer",
-    thresholds: &["dns.stale_time", "dns.missed"],
-    figure: "avg",
+    thresholds: &[Topic::DnsStaleness, Topic::MissedDnsChanges],
+    figure: (None, Aggregate::Mean),
     remedies: &[],
     find: Kind::periods,
     routine: |plan| {
@@ -97,9 +103,9 @@ const STALE: Kind = Kind {
 pub(super) const KINDS: &[Kind] = &[
     OVERLAP,
     Kind {
-        metric: "locks.lost",
+        metric: &metrics::LOCKS_LOST,
         name: "lost lock",
-        thresholds: &["locks.lost"],
+        thresholds: &[Topic::LostLocks],
         remedies: &[
             "locks.{name}.monitor_retries*4",
             "locks.{name}.serf_health=false",
@@ -109,25 +115,25 @@ pub(super) const KINDS: &[Kind] = &[
         ..OVERLAP
     },
     Kind {
-        metric: "clients.down",
+        metric: &metrics::CLIENTS_DOWN,
         name: "false node failure",
-        thresholds: &["clients.down"],
+        thresholds: &[Topic::DownClients],
         remedies: &["heartbeat_grace*6"],
         explain: with_servers!(requests::client_down),
         ..OVERLAP
     },
     STALE,
     Kind {
-        metric: "dns.missing_time",
+        metric: &metrics::DNS_MISSING_TIME,
         name: "missing DNS instance",
-        thresholds: &["dns.missing_time", "dns.recovery_time", "dns.missed"],
+        thresholds: &[Topic::MissingInstances, Topic::MissedDnsChanges],
         explain: with_servers!(dns::missing),
         ..STALE
     },
     Kind {
-        metric: "locks.failover_time",
+        metric: &metrics::LOCKS_FAILOVER_TIME,
         name: "slow lock failover",
-        thresholds: &["locks.failover_time", "locks.release_time", "locks.missed"],
+        thresholds: &[Topic::LockFailover],
         routine: |plan| {
             let locks = plan.cluster.servers.as_ref()?.applications.definitions.locks.iter();
             let delays = locks.map(|lock| {
@@ -140,18 +146,18 @@ pub(super) const KINDS: &[Kind] = &[
         ..STALE
     },
     Kind {
-        metric: "writes.outage",
+        metric: &metrics::WRITES_OUTAGE,
         name: "write outage",
-        thresholds: &["writes."],
+        thresholds: &[Topic::Writes],
         routine: |_| Some(WRITE_INTERVAL),
         explain: with_servers!(requests::write_outage),
         ..STALE
     },
     Kind {
-        metric: "leader.election_time",
+        metric: &metrics::LEADER_ELECTION_TIME,
         name: "leaderless period",
-        thresholds: &["leader."],
-        figure: "leader.downtime:avg",
+        thresholds: &[Topic::Leadership],
+        figure: (Some(&metrics::LEADER_DOWNTIME), Aggregate::Mean),
         // The followers' timers, and then one more term.
         routine: |plan| {
             let raft = plan.cluster.servers.as_ref()?.config.raft;
@@ -161,9 +167,9 @@ pub(super) const KINDS: &[Kind] = &[
         ..STALE
     },
     Kind {
-        metric: "dns.query_time",
+        metric: &metrics::DNS_QUERY_TIME,
         name: "hanging DNS query",
-        thresholds: &["dns.query_time", "dns.hanging"],
+        thresholds: &[Topic::SlowDnsQueries],
         find: |kind, run| {
             kind.periods(run).into_iter().filter(|query| super::length(query) > SECOND).collect()
         },
@@ -172,9 +178,9 @@ pub(super) const KINDS: &[Kind] = &[
         ..STALE
     },
     Kind {
-        metric: "dns.failed",
+        metric: &metrics::DNS_FAILED,
         name: "failed DNS query",
-        thresholds: &["dns.failed"],
+        thresholds: &[Topic::FailedDnsQueries],
         remedies: &["dns.allow_stale=true"],
         explain: with_servers!(dns::query),
         ..OVERLAP

@@ -409,7 +409,7 @@ impl Watch for Recorder<'_> {
             Event::Delivered { from, .. } => self.delivered = Some(from),
             Event::Lost { to, why: None, .. } => self.arrives(now, slot, to, Fate::Unheard),
             Event::Lost { to, why: Some(DropReason::QueueFull), .. } => {
-                self.arrives(now, slot, to, Fate::Overflowed)
+                self.arrives(now, slot, to, Fate::Overflowed);
             }
             Event::Unreadable { from: Source::Packet(_), why } => {
                 if let Some(sender) = self.delivered {

@@ -119,8 +119,10 @@ impl<'p> Converter<'p> {
             }
             Event::Serf(_) => LineKind::Serf,
             Event::App(AppStep::Queue(_)) => Queue,
-            Event::App(_) | Event::Program(_) => LineKind::Other,
-            Event::Refused { .. } | Event::Unreadable { .. } => LineKind::Other,
+            Event::App(_)
+            | Event::Program(_)
+            | Event::Refused { .. }
+            | Event::Unreadable { .. } => LineKind::Other,
             Event::Process { member, .. } => {
                 last.resize(last.len().max(index + 1), LastReported::default());
                 last[index] = LastReported { member: Some(member), ..LastReported::default() };
@@ -286,8 +288,11 @@ const fn memberlist_kind(event: &swim::Event) -> LineKind {
     match event {
         E::BeliefChanged { .. } | E::Reaped { .. } => LineKind::State,
         E::Probing { .. } | E::IndirectProbe { .. } | E::Probed { .. } => LineKind::Probe,
-        E::Accused { .. } | E::Confirmed { .. } | E::Refuted { .. } => LineKind::Suspicion,
-        E::SuspicionExpired { .. } | E::SuspicionOverruled { .. } => LineKind::Suspicion,
+        E::Accused { .. }
+        | E::Confirmed { .. }
+        | E::Refuted { .. }
+        | E::SuspicionExpired { .. }
+        | E::SuspicionOverruled { .. } => LineKind::Suspicion,
         E::Health { .. } => LineKind::Health,
         _ => LineKind::Other,
     }

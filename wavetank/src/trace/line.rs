@@ -44,6 +44,7 @@ pub(crate) trait LineType {
 /// Defines groups of keys. A group in a list is an object. Elsewhere, it adds its keys to the line.
 macro_rules! parts {
     ($($name:ident { $($key:ident: $type:ty),* })*) => {$(
+        #[allow(clippy::struct_field_names, reason = "the names are keys in the trace")]
         pub(crate) struct $name { $(pub $key: $type),* }
 
         impl Field for $name {

@@ -9,11 +9,15 @@ export PROPTEST_RNG_SEED ?= 1
 GOLDEN_TESTS = bad:: schema:: reference:: the_documentation_lists_all
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
-.PHONY: help demo test check bless documents lint fmt build engine web-test site screenshot dist alone bench fidelity \
-	real-memberlist real-serf real-alertmanager real-consul interop fuzz fuzz-peers raft remedies recount calibration tuning exactness scale slurm-demo clean
+.PHONY: help demo build test check bless fmt lint clean documents site engine web-test screenshot fuzz \
+	fuzz-peers exactness recount calibration tuning remedies raft slurm-demo fidelity real-memberlist real-serf \
+	real-alertmanager real-consul interop bench scale dist alone
 
-help: ## List the targets
-	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
+help:
+	@awk -F ':.*## ' '/^##@/ { printf "%s%s:\n", n++ ? "\n" : "", substr($$0, 5) } \
+		/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' Makefile
+
+##@ Everyday
 
 demo: ## Build a quick binary, run a scenario and write a report
 	@echo 'Building wavetank (about a minute the first time)...'
@@ -21,8 +25,45 @@ demo: ## Build a quick binary, run a scenario and write a report
 	@echo 'Simulating a crash and a metadata update in a 64-node cluster:'
 	@$(TARGET)/demo/wavetank run first-crash --seeds 20 --out $(RUNS)/demo
 
-build: ## Build the optimized binary, target/release/wavetank (5m)
+build: ## Build the optimized binary, target/release/wavetank
 	$(CARGO) build --release -p wavetank-cli
+
+test: lint ## Run the lints, tests and doc tests, as CI does
+	$(CARGO) test --workspace --tests --quiet
+	$(CARGO) test --workspace --doc --quiet
+	$(CARGO) doc --workspace --no-deps --quiet
+
+check: lint ## Run the lints and the fast tests
+	$(CARGO) test --workspace --lib --bins --test golden --quiet
+	$(CARGO) test --workspace --test all --quiet -- $(QUICK_TESTS)
+
+bless: build ## Update all expected output after an intended change
+	BLESS=1 UPDATE_EXPECT=1 $(CARGO) test --workspace --lib --quiet -- format::tests
+	BLESS=1 $(CARGO) test --workspace --test golden --quiet
+	BLESS=1 $(CARGO) test --workspace --test all --quiet -- $(GOLDEN_TESTS)
+	$(MAKE) documents BLESS=1
+
+##@ Code
+
+fmt: ## Format the code
+	$(CARGO) fmt --all
+
+lint: ## Check formatting and run Clippy
+	$(CARGO) fmt --all --check
+	$(CARGO) clippy --workspace --all-targets --quiet -- -D warnings
+
+clean: ## Remove build output and results
+	$(CARGO) clean
+	rm -rf $(RUNS)
+
+##@ Documentation and playground
+
+documents: build ## Check the commands and plots in the docs (PAGE=name)
+	WAVETANK=$(abspath $(TARGET)/release/wavetank) $(CARGO) test --quiet -p wavetank-cli --test documents -- --nocapture
+
+site: build ## Build the docs and playground in site/ (needs mdBook)
+	mdbook build
+	$(TARGET)/release/wavetank play --no-open --out site/play.html
 
 # Memory limit per worker, in bytes, so that a shared link cannot exhaust the browser's memory.
 engine: ENGINE_MEMORY = 268435456
@@ -30,30 +71,90 @@ engine: ENGINE = $(TARGET)/wasm32-unknown-unknown/web/wavetank_engine
 # Sorting functions by name puts the copies of a generic function next to each other, which gzip compresses much better.
 # Higher optimization levels make those copies differ, so the compressed file grows.
 engine: WASM_PASSES = --strip-dwarf -O1 --reorder-functions-by-name --strip-debug --strip-producers
-engine: ## Rebuild the playground's WebAssembly engine (needs wasm32, wasm-opt, zopfli)
+engine: ## Rebuild the playground's engine (needs wasm32 tools)
 	RUSTFLAGS='--remap-path-prefix=$(CURDIR)=. --remap-path-prefix=$(or $(CARGO_HOME),$(HOME)/.cargo)=cargo --remap-path-prefix=$(shell rustc --print sysroot)=rust -C link-arg=--max-memory=$(ENGINE_MEMORY)' \
 	$(CARGO) rustc --profile web --target wasm32-unknown-unknown --crate-type cdylib -p wavetank-engine
 	wasm-opt $(WASM_PASSES) $(ENGINE).wasm -o $(ENGINE).small.wasm
 	zopfli --i5 -c $(ENGINE).small.wasm > web/engine.wasm.gz
 	@ls -l web/engine.wasm.gz
 
-web-test: build ## Test the playground and reports in Chromium (needs Node.js)
+web-test: build ## Test the playground and reports (needs Node.js, Chromium)
 	npm install --silent --no-save --prefix $(RUNS)/web-test axe-core@4
 	NODE_PATH=$(abspath $(RUNS))/web-test/node_modules node web/test/test.mjs $(abspath $(TARGET))/release/wavetank $(abspath $(RUNS))/web-test
 
-site: build ## Build the documentation and playground in site/ (needs mdBook)
-	mdbook build
-	$(TARGET)/release/wavetank play --no-open --out site/play.html
-
-screenshot: build ## Update the playground screenshot and sample report (needs Node.js)
+screenshot: build ## Update the screenshot and sample report (needs Node.js)
 	$(TARGET)/release/wavetank play --no-open --out $(RUNS)/screenshot.html
 	node web/test/screenshot.mjs $(RUNS)/screenshot.html docs/images/playground.png
 	$(TARGET)/release/wavetank run web/stories/cut.yaml --quiet --out $(RUNS)/sample
 	cp $(RUNS)/sample/report.html docs/report.html
 
+##@ Long-running checks
+
+fuzz: fuzz-peers ## Fuzz the wire format, the scenario parser and the CLI (40m)
+	$(CARGO) run --profile vopr --quiet -p wavetank-tests -- fuzz-scenarios --inputs 1000000
+	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-cli --test program hostile
+	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --lib configurations
+
+fuzz-peers: ## Send hostile messages to the library and `serve` (8m)
+	PEER_INPUTS=1000000 $(CARGO) test --quiet -p wavetank-tests --test allocation hostile_peers -- --nocapture
+
+exactness: ## Check the optimizations on large clusters (1h)
+	EXACTNESS_NODES=1024,4096 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all exactness -- --nocapture
+	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all -- --ignored
+
+recount: ## Recompute random scenarios' metrics from traces (10m)
+	$(CARGO) run --quiet -p wavetank-tests -- recount
+
+calibration: ## Check confidence intervals against large samples (3m)
+	$(CARGO) run --quiet --release -p wavetank-tests -- calibration
+
+tuning: ## Check the advice of `wavetank tune` on 20 problems (5m)
+	$(CARGO) run --quiet --release -p wavetank-tests -- tuning
+
+remedies: ## Check the remedies of `explain` on 100 fresh seeds (2m)
+	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all the_first_suggestion -- --ignored --nocapture
+
+raft: ## Check Raft's safety in 10,000 random scenarios (3m)
+	RAFT_CASES=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all raft_is_safe
+
+slurm-demo: build ## Run a sharded sweep with Slurm and GNU parallel (5m)
+	timeout --kill-after=20 280 tests/slurm/demo.sh $(TARGET)/release/wavetank
+
+##@ Comparisons with real software (all but fidelity need it installed)
+
+fidelity: ## Compare with measurements of real clusters (15m)
+	$(CARGO) run --release --quiet -p wavetank-tests -- fidelity
+
+real-memberlist: ## Compare with the real memberlist (5m; needs Go 1.25)
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-memberlist --seconds $(or $(SECONDS),8) \
+		$(if $(CELL),--cell '$(CELL)')
+
+real-serf: ## Compare with real Serf agents (5m)
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-serf
+
+real-alertmanager: ## Compare with real Alertmanagers (10m)
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-alertmanager
+
+real-consul: ## Compare with real Consul servers (3m)
+	$(CARGO) run --release --quiet -p wavetank-tests -- real-consul
+
+interop: build ## Join real Serf and Consul agents to simulations (5m)
+	$(CARGO) build --release --quiet -p wavetank-protocol --example agent
+	$(CARGO) run --quiet -p wavetank-tests -- interop $(TARGET)/release $(CASE)
+
+##@ Benchmarks
+
+bench: ## Benchmark against a bare event loop and foca
+	$(CARGO) run --release --quiet -p wavetank-benches --bin bench
+
+scale: ## Measure time and memory up to 1,000,000 nodes (10m)
+	$(CARGO) run --release --quiet -p wavetank-benches --bin scale -- --out $(RUNS)/scale
+
+##@ Packaging
+
 dist: ARCHIVE = wavetank-$(shell uname -s)-$(shell uname -m).tar.gz
 dist: HOST = $(shell rustc --print host-tuple)
-dist: ## Package a static binary, man page and completions in dist/ (5m)
+dist: ## Package a static binary and its man page in dist/
 	RUSTFLAGS='-C target-feature=+crt-static' $(CARGO) build --profile dist --target $(HOST) -p wavetank-cli
 	rm -rf dist
 	mkdir -p dist/wavetank
@@ -69,87 +170,3 @@ dist: ## Package a static binary, man page and completions in dist/ (5m)
 alone: ## Run the packaged binary in an empty root directory (Linux)
 	@root=$$(mktemp -d) && trap 'rm -r "$$root"' EXIT && cp dist/wavetank/wavetank "$$root" && \
 	unshare --map-root-user chroot "$$root" /wavetank run first-crash --out /demo
-
-test: lint ## Run everything that CI runs: lints, tests and doc tests
-	$(CARGO) test --workspace --tests --quiet
-	$(CARGO) test --workspace --doc --quiet
-	$(CARGO) doc --workspace --no-deps --quiet
-
-check: lint ## Run the lints and the fast tests (2m on a warm build)
-	$(CARGO) test --workspace --lib --bins --quiet
-	$(CARGO) test --workspace --test all --quiet -- $(QUICK_TESTS)
-
-bless: build ## Update all expected output: digests, errors, schema, docs and plots
-	BLESS=1 UPDATE_EXPECT=1 $(CARGO) test --workspace --lib --quiet -- format::tests
-	BLESS=1 $(CARGO) test --workspace --test all --quiet -- $(GOLDEN_TESTS)
-	$(MAKE) documents BLESS=1
-
-documents: build ## Check every command and plot in the docs (PAGE=name selects pages)
-	WAVETANK=$(abspath $(TARGET)/release/wavetank) $(CARGO) test --quiet -p wavetank-cli --test documents -- --nocapture
-
-lint: ## Check formatting and run Clippy
-	$(CARGO) fmt --all --check
-	$(CARGO) clippy --workspace --all-targets --quiet -- -D warnings
-
-fmt: ## Format the code
-	$(CARGO) fmt --all
-
-fidelity: ## Compare with measurements of real clusters (15m)
-	$(CARGO) run --release --quiet -p wavetank-tests -- fidelity
-
-real-serf: ## Compare with real Serf agents on loopback (5m)
-	$(CARGO) run --release --quiet -p wavetank-tests -- real-serf
-
-real-alertmanager: ## Compare with real Alertmanagers (10m; needs alertmanager)
-	$(CARGO) run --release --quiet -p wavetank-tests -- real-alertmanager
-
-real-consul: ## Compare with real Consul servers (3m; needs consul)
-	$(CARGO) run --release --quiet -p wavetank-tests -- real-consul
-
-interop: build ## Let real Serf and Consul agents join simulated clusters (5m; needs both)
-	$(CARGO) build --release --quiet -p wavetank-protocol --example agent
-	$(CARGO) run --quiet -p wavetank-tests -- interop $(TARGET)/release $(CASE)
-
-real-memberlist: ## Compare with the real memberlist library (5m; needs Go 1.25)
-	$(CARGO) run --release --quiet -p wavetank-tests -- real-memberlist --seconds $(or $(SECONDS),8) \
-		$(if $(CELL),--cell '$(CELL)')
-
-bench: ## Benchmark against a bare event loop and foca
-	$(CARGO) run --release --quiet -p wavetank-benches --bin bench
-
-scale: ## Measure time and memory from 100 to 1,000,000 nodes (10m)
-	$(CARGO) run --release --quiet -p wavetank-benches --bin scale -- --out $(RUNS)/scale
-
-exactness: ## Check optimizations on large clusters and run slow tests (1h)
-	EXACTNESS_NODES=1024,4096 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all exactness -- --nocapture
-	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all -- --ignored
-
-slurm-demo: build ## Run a sharded sweep with Slurm and GNU parallel (5m)
-	timeout --kill-after=20 280 tests/slurm/demo.sh $(TARGET)/release/wavetank
-
-fuzz-peers: ## Send a million hostile messages to the library and to `serve` (8m)
-	PEER_INPUTS=1000000 $(CARGO) test --quiet -p wavetank-tests --test allocation hostile_peers -- --nocapture
-
-fuzz: fuzz-peers ## Fuzz the wire format, the scenario parser and the CLI (40m)
-	$(CARGO) run --profile vopr --quiet -p wavetank-tests -- fuzz-scenarios --inputs 1000000
-	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-cli --test program hostile
-	FUZZ_INPUTS=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --lib configurations
-
-recount: ## Recompute the metrics of random scenarios from their traces (10m)
-	$(CARGO) run --quiet -p wavetank-tests -- recount
-
-calibration: ## Check confidence intervals against a large-sample truth (3m)
-	$(CARGO) run --quiet --release -p wavetank-tests -- calibration
-
-tuning: ## Check the advice of `wavetank tune` on 20 problems (5m)
-	$(CARGO) run --quiet --release -p wavetank-tests -- tuning
-
-remedies: ## Check the first suggestion of `explain` on 100 fresh seeds (2m)
-	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all the_first_suggestion -- --ignored --nocapture
-
-raft: ## Check Raft's safety properties in 10,000 random scenarios (3m)
-	RAFT_CASES=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all raft_is_safe
-
-clean: ## Remove build output and results
-	$(CARGO) clean
-	rm -rf $(RUNS)

@@ -12,8 +12,6 @@ jobs:
       matrix:
         os: [ubuntu-latest, macos-latest]
     runs-on: ${{ matrix.os }}
-    env:
-      CARGO_INCREMENTAL: 0
     steps:
       - uses: actions/checkout@v6
       - run: .ci/run

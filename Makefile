@@ -145,10 +145,10 @@ interop: build ## Join real Serf and Consul agents to simulations (5m)
 ##@ Benchmarks
 
 bench: ## Benchmark against a bare event loop and foca
-	$(CARGO) run --release --quiet -p wavetank-benches --bin bench
+	$(CARGO) run --profile bench --quiet -p wavetank-benches --bin bench
 
 scale: ## Measure time and memory up to 1,000,000 nodes (10m)
-	$(CARGO) run --release --quiet -p wavetank-benches --bin scale -- --out $(RUNS)/scale
+	$(CARGO) run --profile bench --quiet -p wavetank-benches --bin scale -- --out $(RUNS)/scale
 
 ##@ Packaging
 

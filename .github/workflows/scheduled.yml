@@ -13,6 +13,12 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: make documents
+  fuzz:
+    name: Fuzzers
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v6
+      - run: make fuzz
   properties:
     name: Property tests with fresh seeds
     runs-on: ubuntu-latest

@@ -241,14 +241,14 @@ mod tests {
     #[test]
     fn mutated_scenarios_load_or_report_an_error() {
         let mut accepted = 0;
-        for number in 0..20_000 {
+        for number in 0..2000 {
             let text = input(1, number);
             let answer = std::panic::catch_unwind(|| check_input(&text)).ok();
             let Some(yes) = answer else { panic!("input {number} of seed 1:\n{text}") };
             accepted += u32::from(yes);
         }
         // Some mutations must leave the scenario valid, or only the parser would be tested.
-        assert!((200..19_000).contains(&accepted), "{accepted} of 20000 were valid");
+        assert!((20..1900).contains(&accepted), "{accepted} of 2000 were valid");
     }
 
     #[test]

@@ -21,6 +21,8 @@ use std::{
     time::Instant,
 };
 
+use rayon::prelude::*;
+
 /// The root of the repository.
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -56,16 +58,16 @@ fn blocks_and_plots_match_the_output_of_their_commands() {
     let program = env::var_os("WAVETANK").map(PathBuf::from);
     let bless = env::var("BLESS").is_ok_and(|bless| !bless.is_empty());
     let chosen = env::var("PAGE").unwrap_or_default();
-    let mut differences = Vec::new();
-    for name in pages().into_iter().filter(|name| name.contains(&chosen)) {
-        let begun = Instant::now();
-        let found = check_page(&name, program.as_deref(), bless);
-        if begun.elapsed().as_secs() > 0 {
-            println!("{name}: {:.1} s", begun.elapsed().as_secs_f64());
-        }
-        differences.extend(found);
-    }
-    let found = differences.join("\n\n");
+    let differences =
+        pages().into_par_iter().filter(|name| name.contains(&chosen)).flat_map(|name| {
+            let begun = Instant::now();
+            let found = check_page(&name, program.as_deref(), bless);
+            if begun.elapsed().as_secs() > 0 {
+                println!("{name}: {:.1} s", begun.elapsed().as_secs_f64());
+            }
+            found
+        });
+    let found = differences.collect::<Vec<_>>().join("\n\n");
     if bless {
         println!("written:\n\n{found}");
     } else {
@@ -94,7 +96,7 @@ fn check_page(name: &str, program: Option<&Path>, bless: bool) -> Vec<String> {
         return Vec::new();
     }
     let program = program.unwrap_or(Path::new(env!("CARGO_BIN_EXE_wavetank")));
-    let workspace = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
+    let workspace = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents").join(name);
     // How-to commands run in the how-to directory.
     let folder = workspace.join(if name.starts_with("docs/how-to/") { "docs/how-to" } else { "" });
     set_up(&workspace, program);

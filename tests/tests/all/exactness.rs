@@ -13,7 +13,6 @@ use common::{EventCounter, plan};
 use proptest::{prelude::*, test_runner::TestRunner};
 use rayon::prelude::*;
 use wavetank::strategies::{self, Cluster, Fault};
-use wavetank_protocol::Time;
 use wavetank_scenarios::{Overrides, Source, library, load};
 use wavetank_sim_core::{
     cluster::{ReferenceModes, Setup, Simulation},
@@ -45,9 +44,7 @@ fn shorten(plan: &mut Plan, nodes: u32) {
 }
 
 fn digest(modes: ReferenceModes, plan: &Plan, seed: u64) -> String {
-    let mut sim = Simulation::with(plan, seed, Setup { modes, ..Setup::default() });
-    sim.advance(Time(plan.duration));
-    sim.finish().digest
+    Simulation::with(plan, seed, Setup { modes, ..Setup::default() }).complete().digest
 }
 
 /// Describes how the history changes with a watcher or a reference implementation. Returns `None`

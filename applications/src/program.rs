@@ -9,7 +9,7 @@ use std::fmt::Debug;
 
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     serf::Status,
 };
 

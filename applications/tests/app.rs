@@ -11,9 +11,8 @@ use wavetank_applications::app::{
     ring::InstanceState,
 };
 use wavetank_protocol::{
-    Nanos, Time,
-    belief::{AddressId, Attributes, Belief, Interner, MemberId, Status},
-    config,
+    Nanos, Time, config,
+    member::{AddressId, Attributes, Interner, MemberId, MemberState, Status},
     message::{Envelope, Message, Packet, Primary, Purpose},
     rng::RngKeys,
     sizes::{Contents, Sizes},
@@ -101,17 +100,18 @@ impl Cluster {
     fn with(nodes: u32, app_config: impl Fn(u32) -> Config) -> Self {
         let config = config::Config { probe_interval: 0, ..config::Config::lan() };
         let mut world = World::<Shared>::new(Interner::new(4), RngKeys::new(1));
-        let beliefs: Vec<_> = (0..nodes)
+        let states: Vec<_> = (0..nodes)
             .map(|i| {
                 let member = world.interner.add_member(&format!("node-{i}"));
                 let attributes =
                     Attributes { address: AddressId(i), meta: 0, meta_len: 0, protocol: 2 };
                 let attributes = world.interner.intern_attributes(attributes);
-                let belief = Belief { member, status: Status::Alive, incarnation: 1, attributes };
-                (attributes, world.interner.intern_belief(belief))
+                let state =
+                    MemberState { member, status: Status::Alive, incarnation: 1, attributes };
+                (attributes, world.interner.intern_state(state))
             })
             .collect();
-        let table = PlainTable::of(beliefs.iter().map(|b| b.1).collect());
+        let table = PlainTable::of(states.iter().map(|b| b.1).collect());
         let mut cluster = Self {
             now: Time::ZERO,
             config,
@@ -125,7 +125,7 @@ impl Cluster {
         };
         let start =
             ConvergedStart { ticker_age: 0, members: nodes, state_bytes: 0, cluster_age: None };
-        for (i, (attributes, _)) in (0..).zip(beliefs) {
+        for (i, (attributes, _)) in (0..).zip(states) {
             let identity = Identity { me: MemberId(i), attributes, rng_stream: i };
             let mut table = table.clone();
             let Self { now, config, app_configs, world, push_pull_states, sent, events, .. } =
@@ -513,10 +513,10 @@ fn compression_enlarges_random_states() {
     let member = interner.add_member("node-0");
     let attributes = Attributes { address: AddressId(0), meta: 0, meta_len: 0, protocol: 2 };
     let attributes = interner.intern_attributes(attributes);
-    let belief = Belief { member, status: Status::Alive, incarnation: 1, attributes };
-    interner.intern_belief(belief);
+    let member_state = MemberState { member, status: Status::Alive, incarnation: 1, attributes };
+    interner.intern_state(member_state);
     let mut sizes = Sizes::<Shared>::default();
-    let entry = sizes.state_entry(&interner, belief).into();
+    let entry = sizes.state_entry(&interner, member_state).into();
     let contents = Contents { interner: &interner, delegates: &Shared::default() };
     let mut len = |len| {
         let state = StateLen { len, is_random: true };

@@ -9,8 +9,8 @@ use clap::Parser;
 use serde_json::{Value, json};
 use wavetank::{
     protocol::{
-        belief::{BeliefId, MemberId},
         formulas,
+        member::{MemberId, MemberStateId},
         time::{SECOND, Time},
     },
     reports::{
@@ -36,7 +36,7 @@ struct Options {
     /// Output directory for plots.
     #[arg(long, default_value = "runs/scale")]
     out: PathBuf,
-    /// Run one measurement and print it as JSON: `size NODES`, `victims NODES` or `beliefs COUNT`.
+    /// Run one measurement and print it as JSON: `size NODES`, `victims NODES` or `states COUNT`.
     #[arg(long, hide = true, num_args = 2)]
     measure: Vec<String>,
 }
@@ -52,7 +52,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let measure = match what.as_str() {
             "size" => measure_size,
             "victims" => measure_failures,
-            _ => measure_beliefs,
+            _ => measure_states,
         };
         println!("{}", measure(count.parse()?));
         return Ok(());
@@ -146,23 +146,23 @@ fn measure_failures(nodes: u32) -> Value {
 
 /// Measures the memory used by entries that differ between views in a million-node cluster. Each
 /// entry is in one of every 200 views, and every view has some, so all memory pages are touched.
-fn measure_beliefs(beliefs: u32) -> Value {
+fn measure_states(states: u32) -> Value {
     const NODES: u32 = 1_000_000;
     let always_private = false;
     let mut views = Views::new(NODES, always_private);
     let slots: Vec<Slot> = (0..NODES).map(Slot).collect();
-    views.converge((0..NODES).map(BeliefId).collect(), &slots, None);
+    views.converge((0..NODES).map(MemberStateId).collect(), &slots, None);
     let before = memory()[0];
-    for member in 0..beliefs {
+    for member in 0..states {
         for slot in (member % 200..NODES).step_by(200).map(Slot) {
-            views.set(slot, MemberId(member), BeliefId(NODES + member));
+            views.set(slot, MemberId(member), MemberStateId(NODES + member));
         }
     }
     let bytes = memory()[1] - before;
-    let (tiles, each) = (views.tile_count(), bytes / u64::from(beliefs));
+    let (tiles, each) = (views.tile_count(), bytes / u64::from(states));
     let text = format!(
         "{} diverging entries in 1,000,000 nodes: {:.2} GB, {each} B each ({tiles} tiles)",
-        thousands(beliefs.into()),
+        thousands(states.into()),
         bytes as f64 / 1e9
     );
     json!({"bytes": bytes, "text": text})

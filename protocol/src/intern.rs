@@ -46,7 +46,7 @@ pub struct LiveIds {
     /// Attribute sets.
     pub attributes: IdSet,
     /// Member states.
-    pub beliefs: IdSet,
+    pub states: IdSet,
     /// User messages.
     pub messages: IdSet,
     /// The records in Serf's member table.

@@ -9,7 +9,7 @@ mod endpoint;
 #[cfg(feature = "endpoint")]
 pub use endpoint::{
     Config, ConfigError, ConnectionId, Error, Key, KeyError, Malformed, Member, MemberEvent,
-    MemberState, Memberlist, MemberlistEvent, Query, QueryId, QueryOptions, Serf, SerfEvent,
+    MemberStatus, Memberlist, MemberlistEvent, Query, QueryId, QueryOptions, Serf, SerfEvent,
     SerfMember, SerfStatus, Tags, Transmit,
 };
 #[doc(hidden)]
@@ -25,13 +25,13 @@ pub use internal::{
 /// documentation, run `cargo doc --document-private-items`.
 #[path = ""]
 mod internal {
-    pub mod belief;
     pub mod bounds;
     #[cfg(feature = "endpoint")]
     pub mod codec;
     pub mod config;
     pub mod formulas;
     pub mod intern;
+    pub mod member;
     pub mod message;
     pub mod order;
     pub mod prefetch;

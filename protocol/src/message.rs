@@ -3,8 +3,8 @@
 //! Messages contain IDs instead of encoded bytes, and each packet carries its length on the wire.
 
 use crate::{
-    belief::{AddressId, BeliefId, MemberId},
     intern::LiveIds,
+    member::{AddressId, MemberId, MemberStateId},
 };
 
 /// Kind of a queued or gossiped message.
@@ -37,17 +37,17 @@ impl Message {
     }
 
     /// Creates an alive message for a member state.
-    pub const fn alive(belief: BeliefId) -> Self {
-        Self::new(MessageKind::Alive, belief.0, 0)
+    pub const fn alive(state: MemberStateId) -> Self {
+        Self::new(MessageKind::Alive, state.0, 0)
     }
 
     /// Creates a suspect message reported by `from`.
-    pub const fn suspect(accusation: BeliefId, from: MemberId) -> Self {
+    pub const fn suspect(accusation: MemberStateId, from: MemberId) -> Self {
         Self::new(MessageKind::Suspect, accusation.0, from.0)
     }
 
     /// Creates a dead message reported by `from`.
-    pub const fn dead(accusation: BeliefId, from: MemberId) -> Self {
+    pub const fn dead(accusation: MemberStateId, from: MemberId) -> Self {
         Self::new(MessageKind::Dead, accusation.0, from.0)
     }
 
@@ -70,8 +70,8 @@ impl Message {
     /// Returns the ID of the member state in the message. For a user message, the value is the user
     /// message ID.
     #[inline]
-    pub const fn belief(self) -> BeliefId {
-        BeliefId(self.content)
+    pub const fn state_id(self) -> MemberStateId {
+        MemberStateId(self.content)
     }
 
     /// Returns a user message's ID in the interner.
@@ -92,7 +92,7 @@ impl Message {
         if self.kind() == MessageKind::User {
             live.messages.insert(self.content);
         } else {
-            live.beliefs.insert(self.content);
+            live.states.insert(self.content);
             live.members.insert(self.from().0);
         }
     }

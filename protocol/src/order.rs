@@ -10,7 +10,7 @@
 //! exactly `0 .. n`. Both representations yield the same order, so the choice never affects a run.
 
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     rng::{CounterRng, Rng, folded_multiply},
 };
 

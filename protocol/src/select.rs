@@ -1,7 +1,7 @@
 //! Random member selection (`util.go: kRandomNodes`; memberlist 4.4).
 
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     order::MemberOrder,
     rng::{CounterRng, Rng},
 };

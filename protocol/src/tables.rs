@@ -1,7 +1,7 @@
 //! The state machine's shared tables, as the codec borrows them.
 
 use crate::{
-    belief::Interner,
+    member::Interner,
     serf::{Shared, coordinate::CoordinateStore},
     view::Snapshots,
 };

@@ -5,7 +5,7 @@
 //! simulator's shared store against it.
 
 use crate::{
-    belief::{AddressId, BeliefId, Interner, MemberId},
+    member::{AddressId, Interner, MemberId, MemberStateId},
     order::MemberOrder,
 };
 
@@ -17,17 +17,17 @@ pub struct PushPullStateId(pub u32);
 /// One node's view of the cluster.
 pub trait View {
     /// Returns a member's state, or `None` if the member is unknown.
-    fn get(&self, member: MemberId) -> Option<BeliefId>;
+    fn get(&self, member: MemberId) -> Option<MemberStateId>;
 
     /// Returns a member's address, or `None` if the member is unknown.
     #[inline]
     fn address(&self, interner: &Interner, member: MemberId) -> Option<AddressId> {
-        let attributes = interner.belief(self.get(member)?).attributes;
+        let attributes = interner.state(self.get(member)?).attributes;
         Some(interner.attributes(attributes).address)
     }
 
     /// Sets a member's state, adding the member if it is unknown.
-    fn set(&mut self, member: MemberId, belief: BeliefId);
+    fn set(&mut self, member: MemberId, state: MemberStateId);
 
     /// Removes a member from the view.
     fn forget(&mut self, member: MemberId);
@@ -48,7 +48,7 @@ pub trait View {
         &mut self,
         theirs: PushPullStateId,
         also: &mut dyn Iterator<Item = MemberId>,
-        out: &mut Vec<(MemberId, BeliefId)>,
+        out: &mut Vec<(MemberId, MemberStateId)>,
     );
 }
 
@@ -59,7 +59,7 @@ pub trait Snapshots {
     fn import(&mut self, table: PlainTable, order: MemberOrder) -> PushPullStateId;
 
     /// Returns the entries of a snapshot, in the order of its member list.
-    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, BeliefId)>;
+    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, MemberStateId)>;
 
     /// Releases a snapshot so that its ID can be reused.
     fn release(&mut self, id: PushPullStateId);
@@ -68,12 +68,12 @@ pub trait Snapshots {
 /// The simplest view store: a vector with one state per member.
 #[derive(Clone, Debug, Default)]
 pub struct PlainTable {
-    entries: Vec<BeliefId>,
+    entries: Vec<MemberStateId>,
     known: u32,
 }
 
 /// The entry for an unknown member.
-const UNKNOWN: BeliefId = BeliefId(u32::MAX);
+const UNKNOWN: MemberStateId = MemberStateId(u32::MAX);
 
 /// The view snapshots and member list orders of in-flight push/pull syncs.
 #[derive(Clone, Debug, Default)]
@@ -89,7 +89,7 @@ impl Snapshots for PushPullStates {
         id
     }
 
-    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, BeliefId)> {
+    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, MemberStateId)> {
         let (table, order) = &self.lists[id.0 as usize];
         let mut entries: Vec<_> = table.iter().collect();
         order.sort_by_position(&mut entries, |(member, _)| *member);
@@ -117,9 +117,9 @@ impl PushPullStates {
 }
 
 impl PlainTable {
-    /// Creates a table with the given states for members `0 .. beliefs.len()`.
-    pub fn of(beliefs: Vec<BeliefId>) -> Self {
-        Self { known: beliefs.len() as u32, entries: beliefs }
+    /// Creates a table with the given states for members `0 .. states.len()`.
+    pub fn of(states: Vec<MemberStateId>) -> Self {
+        Self { known: states.len() as u32, entries: states }
     }
 
     /// Returns the table as a [`View`] that stores its push/pull snapshots in `states`.
@@ -134,24 +134,24 @@ impl PlainTable {
 
     /// Returns a member's state, or `None` if the member is unknown.
     #[inline]
-    pub fn get(&self, member: MemberId) -> Option<BeliefId> {
+    pub fn get(&self, member: MemberId) -> Option<MemberStateId> {
         self.entries.get(member.index()).copied().filter(|b| *b != UNKNOWN)
     }
 
-    /// Sets a member's state. Passing `BeliefId(u32::MAX)` removes the member.
-    pub fn set(&mut self, member: MemberId, belief: BeliefId) {
+    /// Sets a member's state. Passing `MemberStateId(u32::MAX)` removes the member.
+    pub fn set(&mut self, member: MemberId, state: MemberStateId) {
         if self.entries.len() <= member.index() {
             self.entries.resize(member.index() + 1, UNKNOWN);
         }
-        let old = std::mem::replace(&mut self.entries[member.index()], belief);
-        self.known += u32::from(belief != UNKNOWN);
+        let old = std::mem::replace(&mut self.entries[member.index()], state);
+        self.known += u32::from(state != UNKNOWN);
         self.known -= u32::from(old != UNKNOWN);
     }
 
     /// Returns all entries in ascending member order.
-    pub fn iter(&self) -> impl Iterator<Item = (MemberId, BeliefId)> {
+    pub fn iter(&self) -> impl Iterator<Item = (MemberId, MemberStateId)> {
         let all = (0..).map(MemberId).zip(self.entries.iter().copied());
-        all.filter(|(_, belief)| *belief != UNKNOWN)
+        all.filter(|(_, state)| *state != UNKNOWN)
     }
 }
 
@@ -164,12 +164,12 @@ pub struct PlainView<'a> {
 
 impl View for PlainView<'_> {
     #[inline]
-    fn get(&self, member: MemberId) -> Option<BeliefId> {
+    fn get(&self, member: MemberId) -> Option<MemberStateId> {
         self.table.get(member)
     }
 
-    fn set(&mut self, member: MemberId, belief: BeliefId) {
-        self.table.set(member, belief);
+    fn set(&mut self, member: MemberId, state: MemberStateId) {
+        self.table.set(member, state);
     }
 
     fn forget(&mut self, member: MemberId) {
@@ -196,14 +196,14 @@ impl View for PlainView<'_> {
         &mut self,
         theirs: PushPullStateId,
         also: &mut dyn Iterator<Item = MemberId>,
-        out: &mut Vec<(MemberId, BeliefId)>,
+        out: &mut Vec<(MemberId, MemberStateId)>,
     ) {
         let first = out.len();
         let (list, order) = &self.states.lists[theirs.0 as usize];
         let mut also = also.peekable();
-        out.extend(list.iter().filter(|&(member, belief)| {
+        out.extend(list.iter().filter(|&(member, state)| {
             while also.next_if(|other| *other < member).is_some() {}
-            also.next_if_eq(&member).is_some() || self.table.get(member) != Some(belief)
+            also.next_if_eq(&member).is_some() || self.table.get(member) != Some(state)
         }));
         order.sort_by_position(&mut out[first..], |(m, _)| *m);
     }
@@ -214,31 +214,31 @@ mod tests {
     use super::*;
     use crate::rng::{Rng, RngKeys};
 
-    fn beliefs(n: u32) -> Vec<BeliefId> {
-        (0..n).map(BeliefId).collect()
+    fn states(n: u32) -> Vec<MemberStateId> {
+        (0..n).map(MemberStateId).collect()
     }
 
     #[test]
     fn a_table_stores_member_states_and_finds_differences_from_another() {
         let mut rng = RngKeys::new(4).stream(0);
         for round in 0..50 {
-            let mut tables = [(); 3].map(|()| PlainTable::of(beliefs(40)));
-            let mut plain: Vec<Vec<BeliefId>> = vec![beliefs(40); 3];
+            let mut tables = [(); 3].map(|()| PlainTable::of(states(40)));
+            let mut plain: Vec<Vec<MemberStateId>> = vec![states(40); 3];
             let mut pool = PushPullStates::default();
             for step in 0..60 {
                 let (who, member) = (rng.below(3) as usize, MemberId(rng.below(44)));
-                let belief = BeliefId(100 + rng.below(3));
+                let state = MemberStateId(100 + rng.below(3));
                 let forget = rng.below(5) == 0;
                 let mut view = tables[who].view(&mut pool);
                 if forget {
                     view.forget(member);
                 } else {
-                    view.set(member, belief);
+                    view.set(member, state);
                 }
                 if plain[who].len() <= member.index() {
                     plain[who].resize(member.index() + 1, UNKNOWN);
                 }
-                plain[who][member.index()] = if forget { UNKNOWN } else { belief };
+                plain[who][member.index()] = if forget { UNKNOWN } else { state };
                 let known = plain[who].iter().filter(|b| **b != UNKNOWN).count() as u32;
                 assert_eq!(tables[who].member_count(), known, "round {round}, step {step}");
                 for m in 0..48 {

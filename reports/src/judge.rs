@@ -134,7 +134,7 @@ mod tests {
             counters: vec![],
             gauges: vec![],
             curves: vec![],
-            beliefs: vec![],
+            status_timelines: vec![],
             troubles: vec![],
             ..Outcome::default()
         }

@@ -5,9 +5,9 @@
 
 use wavetank_applications::{Config, app};
 use wavetank_protocol::{
-    Encryption, Nanos,
-    belief::PORT,
-    config as memberlist, serf,
+    Encryption, Nanos, config as memberlist,
+    member::PORT,
+    serf,
     time::{HOUR, MILLISECOND, SECOND},
 };
 

@@ -11,8 +11,8 @@ use std::{
 
 use mio::{Interest, net::TcpStream};
 use wavetank_protocol::{
-    belief::AddressId,
     codec::{self, DecodedStream, Direction, Directory as _, StreamFailure, canonical},
+    member::AddressId,
     swim::{StreamError, StreamMessage},
     wire::stream::Receiver,
 };

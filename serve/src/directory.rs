@@ -9,8 +9,8 @@ use std::{
 
 use wavetank_applications::Config;
 use wavetank_protocol::{
-    belief::{AddressId, MemberId},
     codec::{Announcement, Directory, LocalNode},
+    member::{AddressId, MemberId},
     tables::Tables,
 };
 use wavetank_sim_core::{

@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, net::SocketAddr};
 
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{MemberId, Status},
+    member::{MemberId, Status},
     swim::Event,
 };
 use wavetank_sim_core::{
     Slot,
     metrics::{self, Precondition},
-    outcome::{BelievedStatus, Counter, Gauge, Outcome, RealAgent, RealSuspicion, Sample},
+    outcome::{Counter, Gauge, ObservedStatus, Outcome, RealAgent, RealSuspicion, Sample},
     watch::{self, EventContext, Watch},
 };
 
@@ -170,17 +170,17 @@ impl Observer {
                     Some(Status::Suspect) => "refuted the suspicion".to_owned(),
                     Some(_) => "is alive again".to_owned(),
                 };
-                (BelievedStatus::Alive, change)
+                (ObservedStatus::Alive, change)
             }
-            Status::Suspect => (BelievedStatus::Suspect, "is suspected".to_owned()),
+            Status::Suspect => (ObservedStatus::Suspect, "is suspected".to_owned()),
             Status::Dead => {
                 self.deaths += 1;
                 if let Some(suspicion) = suspicion {
                     suspicion.dead_ns.get_or_insert(now);
                 }
-                (BelievedStatus::Dead, "was declared dead".to_owned())
+                (ObservedStatus::Dead, "was declared dead".to_owned())
             }
-            Status::Left => (BelievedStatus::Left, "left".to_owned()),
+            Status::Left => (ObservedStatus::Left, "left".to_owned()),
         };
         agent.is_suspected &= matches!(new, Status::Suspect | Status::Dead);
         Some(format!("{} {change}", record.name.escape_debug()))
@@ -205,15 +205,15 @@ impl Watch for Observer {
 
 impl Observer {
     fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
-        let Event::BeliefChanged { member, old, new, .. } = *event else { return };
+        let Event::StateChanged { member, old, new, .. } = *event else { return };
         let Some(&slot) = self.slots.get(&member) else { return };
         let Some(agent) = self.agents.get_mut(&slot) else { return };
-        let (now, new) = (context.now.since_start(), context.interner.belief(new));
+        let (now, new) = (context.now.since_start(), context.interner.state(new));
         // A restarted agent starts over at incarnation 1, which nodes accept once they have reaped it.
         let is_back = new.status == Status::Alive
             && !agent.is_member()
             && agent.announced > agent.record.status_since_ns
-            && old.is_none_or(|old| context.interner.belief(old).status.is_dead_or_left());
+            && old.is_none_or(|old| context.interner.state(old).status.is_dead_or_left());
         // A node that missed a leave later declares the agent dead, at the same incarnation.
         if is_back || agent.newest < Some((new.incarnation, new.status)) {
             context.interner.name(member).clone_into(&mut agent.record.name);

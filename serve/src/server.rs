@@ -12,8 +12,8 @@ use std::{
 use mio::Events;
 use wavetank_protocol::{
     Nanos, Time,
-    belief::AddressId,
     codec::{Codec, Directory as _, canonical},
+    member::AddressId,
     message::Packet,
     serf::payloads::Answer,
     time::{MILLISECOND, SECOND},

@@ -10,7 +10,7 @@ use mio::{
     Interest, Poll, Token,
     net::{TcpListener, UdpSocket},
 };
-use wavetank_protocol::belief::AddressId;
+use wavetank_protocol::member::AddressId;
 
 use crate::Error;
 

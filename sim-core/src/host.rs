@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use wavetank_protocol::{
     NEVER, Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     swim::IdleProbe,
 };
 

@@ -166,7 +166,7 @@ pub struct Curve {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(rename_all = "lowercase"))]
-pub enum BelievedStatus {
+pub enum ObservedStatus {
     /// The observer never knew the member or has reaped it.
     #[default]
     Unknown,
@@ -183,7 +183,7 @@ pub enum BelievedStatus {
 /// The status timeline of a member that crashed or left, as seen by other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct BeliefTimeline {
+pub struct StatusTimeline {
     /// The occurrence that stopped the member (see [`Sample::occurrence`]).
     #[cfg_attr(feature = "serde", serde(rename = "event"))]
     pub occurrence: String,
@@ -195,7 +195,7 @@ pub struct BeliefTimeline {
     /// A sample of at most 64 observers, in slot order. Each has a name and a list of status
     /// changes, timed from the start of the run. The first item is the status at `at`. Observers
     /// that stop before the change reaches all nodes are omitted.
-    pub observers: Vec<(String, Vec<(Nanos, BelievedStatus)>)>,
+    pub observers: Vec<(String, Vec<(Nanos, ObservedStatus)>)>,
 }
 
 /// An incident behind a counter, such as a false positive. It records which observers had an
@@ -262,7 +262,7 @@ pub struct RealAgent {
     /// When the first simulated node accepted the agent.
     pub joined_ns: Nanos,
     /// The agent's newest status on any simulated node.
-    pub status: BelievedStatus,
+    pub status: ObservedStatus,
     /// When the agent got that status.
     pub status_since_ns: Nanos,
     /// The first 1,000 times that the agent was suspected.
@@ -317,7 +317,7 @@ pub struct Outcome {
     /// Curves over simulated time.
     pub curves: Vec<Curve>,
     /// Status timelines for up to 8 members that crashed or left.
-    pub beliefs: Vec<BeliefTimeline>,
+    pub status_timelines: Vec<StatusTimeline>,
     /// The incidents behind the counters, ordered by metric (in catalog order), then time. The
     /// `report.json` key is `troubles`.
     pub troubles: Vec<Incident>,

@@ -15,7 +15,7 @@ use wavetank_applications::program::{
 };
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::AddressId,
+    member::AddressId,
     rng::{CounterRng, Rng, RngKeys},
     time::MILLISECOND,
 };

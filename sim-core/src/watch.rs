@@ -11,8 +11,8 @@ use wavetank_applications::{
 };
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AddressId, AttributesId, Interner, MemberId},
     config::RejectReason,
+    member::{AddressId, AttributesId, Interner, MemberId},
     message::Packet,
     serf::{
         self, coordinate::Coordinate, event::QueueName, lamport::LTime, payloads::PayloadTable,

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_protocol::{
     Time,
-    belief::{AddressId, Belief, Interner, MemberId, Status},
+    member::{AddressId, Interner, MemberId, MemberState, Status},
     swim::{Event, Via},
 };
 use wavetank_sim_core::{
@@ -66,7 +66,7 @@ pub struct HistoryChecker {
     /// The member that most recently started in each slot.
     member_of: Vec<MemberId>,
     /// Each view's entries and their addresses, keyed by slot and member.
-    records: BTreeMap<(Slot, MemberId), (Belief, AddressId)>,
+    records: BTreeMap<(Slot, MemberId), (MemberState, AddressId)>,
     /// The suspicion timers that declared a member dead: observer, member, incarnation.
     declared: BTreeSet<(MemberId, MemberId, u32)>,
     /// Members that have marked themselves as left.
@@ -97,11 +97,11 @@ impl HistoryChecker {
         self.now = now;
     }
 
-    fn belief_changed(
+    fn state_changed(
         &mut self,
         context: EventContext<'_>,
-        old: Option<Belief>,
-        new: Belief,
+        old: Option<MemberState>,
+        new: MemberState,
         how: (MemberId, Via),
     ) {
         let (from, via) = how;
@@ -145,8 +145,8 @@ impl HistoryChecker {
 /// address. Returns the reason if the transition is invalid.
 pub fn check_transition(
     me: MemberId,
-    old: Option<(Belief, AddressId)>,
-    (new, address): (Belief, AddressId),
+    old: Option<(MemberState, AddressId)>,
+    (new, address): (MemberState, AddressId),
     from: MemberId,
     reclaims: bool,
 ) -> Result<(), &'static str> {
@@ -227,14 +227,14 @@ impl HistoryChecker {
         self.check_time(context.now);
         let me = self.member_of[context.slot.index()];
         match *event {
-            Event::BeliefChanged { old, new, from, via, .. } => {
-                let belief = |id| context.interner.belief(id);
-                self.belief_changed(context, old.map(belief), belief(new), (from, via));
+            Event::StateChanged { old, new, from, via, .. } => {
+                let state = |id| context.interner.state(id);
+                self.state_changed(context, old.map(state), state(new), (from, via));
             }
             Event::Reaped { member, old } => {
                 self.records.remove(&(context.slot, member));
                 self.kinds.insert("Reaped".to_owned());
-                if !context.interner.belief(old).status.is_dead_or_left() {
+                if !context.interner.state(old).status.is_dead_or_left() {
                     self.record_violation(format!(
                         "{me:?} reaps {member:?}, which is not dead or left"
                     ));
@@ -242,8 +242,8 @@ impl HistoryChecker {
             }
             Event::SuspicionExpired { member, .. } => {
                 self.counts.timeouts += 1;
-                if let Some((belief, _)) = self.records.get(&(context.slot, member)) {
-                    self.declared.insert((me, member, belief.incarnation));
+                if let Some((state, _)) = self.records.get(&(context.slot, member)) {
+                    self.declared.insert((me, member, state.incarnation));
                 }
             }
             Event::Refuted { .. } => {
@@ -301,14 +301,14 @@ pub fn converged(sim: &Simulation<'_>, slots: u32) -> Result<(), String> {
     let interner: &Interner = sim.lan().interner();
     let runs = |slot: &Slot| sim.lan().node(*slot).is_some_and(|node| !node.has_left());
     let running: Vec<Slot> = (0..slots).map(Slot).filter(runs).collect();
-    let mut truth: Vec<Option<Belief>> = vec![None; interner.member_count() as usize];
+    let mut truth: Vec<Option<MemberState>> = vec![None; interner.member_count() as usize];
     for &slot in &running {
         let member = sim.lan().host(slot).member();
-        truth[member.index()] = sim.lan().belief(slot, member);
+        truth[member.index()] = sim.lan().member_state(slot, member);
     }
     for &observer in &running {
         for member in (0..interner.member_count()).map(MemberId) {
-            let held = sim.lan().belief(observer, member);
+            let held = sim.lan().member_state(observer, member);
             let agrees = match truth[member.index()] {
                 Some(own) => held == Some(own),
                 None => held.is_none_or(|b| b.status.is_dead_or_left()),
@@ -325,19 +325,19 @@ pub fn converged(sim: &Simulation<'_>, slots: u32) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use wavetank_protocol::{
-        belief::{Attributes, BeliefId},
+        member::{Attributes, MemberStateId},
         serf::payloads::PayloadTable,
     };
 
     use super::*;
 
     /// Returns an interner with members 0 to 3, and a function that interns states for them.
-    fn world() -> (Interner, impl Fn(&mut Interner, u32, Status, u32, u32) -> BeliefId) {
+    fn world() -> (Interner, impl Fn(&mut Interner, u32, Status, u32, u32) -> MemberStateId) {
         let mut interner = Interner::new(16);
         for name in ["a", "b", "c", "d"] {
             interner.add_member(name);
         }
-        let belief = |interner: &mut Interner, member, status, incarnation, address| {
+        let state = |interner: &mut Interner, member, status, incarnation, address| {
             let address = AddressId(address);
             let attributes = interner.intern_attributes(Attributes {
                 address,
@@ -345,14 +345,14 @@ mod tests {
                 meta_len: 0,
                 protocol: 2,
             });
-            interner.intern_belief(Belief {
+            interner.intern_state(MemberState {
                 member: MemberId(member),
                 status,
                 incarnation,
                 attributes,
             })
         };
-        (interner, belief)
+        (interner, state)
     }
 
     fn checker() -> HistoryChecker {
@@ -364,18 +364,18 @@ mod tests {
 
     /// Returns the violations that a checker reports for these transitions at slot 0.
     fn violations(changes: &[Transition]) -> Vec<String> {
-        let (mut interner, belief) = world();
+        let (mut interner, state) = world();
         let mut checker = checker();
         let payloads = &PayloadTable::default();
         for &(member, (old, was), (new, is), from) in changes {
-            let old = belief(&mut interner, member, old, was, member);
-            let new = belief(&mut interner, member, new, is, member);
+            let old = state(&mut interner, member, old, was, member);
+            let new = state(&mut interner, member, new, is, member);
             let (member, from) = (MemberId(member), MemberId(from));
             let context =
                 EventContext { now: Time(5), slot: Slot(0), interner: &interner, payloads };
             checker.on_swim(
                 context,
-                &Event::BeliefChanged { member, old: Some(old), new, from, via: Via::Packet },
+                &Event::StateChanged { member, old: Some(old), new, from, via: Via::Packet },
             );
         }
         checker.violations
@@ -402,8 +402,8 @@ mod tests {
 
     #[test]
     fn backward_time_self_probes_and_invalid_reaps_are_reported() {
-        let (mut interner, belief) = world();
-        let alive = belief(&mut interner, 1, Status::Alive, 1, 1);
+        let (mut interner, state) = world();
+        let alive = state(&mut interner, 1, Status::Alive, 1, 1);
         let payloads = &PayloadTable::default();
         let context = |now| EventContext { now, slot: Slot(0), interner: &interner, payloads };
         let mut checker = checker();

@@ -54,7 +54,7 @@ const PER_MEASUREMENT: u64 = 1500;
 /// Memory of a process that simulates no nodes, in bytes. Most of it is the binary's code.
 pub const BASE_MEMORY: u64 = 10_000_000;
 /// State updates per change: suspect, dead and alive again.
-const BELIEFS_PER_CHANGE: u64 = 3;
+const STATES_PER_CHANGE: u64 = 3;
 
 /// One kind of object in a memory estimate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
         // Each member state has one bit per node. Rows are allocated in blocks of 64.
         part(
             "member state updates",
-            changed_members.saturating_mul(BELIEFS_PER_CHANGE).next_multiple_of(64),
+            changed_members.saturating_mul(STATES_PER_CHANGE).next_multiple_of(64),
             nodes.div_ceil(8),
         ),
         part("Serf state", 1, serf_memory(plan, failures)),

@@ -5,7 +5,7 @@ mod story;
 
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{MemberId, Status},
+    member::{MemberId, Status},
     serf,
     swim::Event,
     time::MICROSECOND,
@@ -224,8 +224,8 @@ impl Watch for Recorder {
 impl Recorder {
     fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         match *event {
-            Event::BeliefChanged { member, new, .. } => {
-                let change = match context.interner.belief(new).status {
+            Event::StateChanged { member, new, .. } => {
+                let change = match context.interner.state(new).status {
                     Status::Alive => Change::Alive,
                     Status::Suspect => Change::Suspect,
                     Status::Dead => Change::Dead,

@@ -1,6 +1,6 @@
 // The membership matrix. Each row is one node's view, and each column shows how all nodes see one member.
 
-import { BELIEFS } from "./beliefs.js";
+import { STATES } from "./views.js";
 import { colour, make, pen } from "./dom.js";
 import { ROLE_COLOURS } from "./roles.js";
 
@@ -35,17 +35,17 @@ export class Matrix {
     });
   }
 
-  show(beliefs, groups) {
-    this.beliefs = beliefs;
+  show(views, groups) {
+    this.views = views;
     this.groups = groups.filter(([, members]) => members > 0);
-    this.canvas.parentElement.style.setProperty("--most", `${beliefs.size * LARGE}px`);
-    if (this.chosen?.some((place) => place >= beliefs.size)) this.chosen = null;
+    this.canvas.parentElement.style.setProperty("--most", `${views.size * LARGE}px`);
+    if (this.chosen?.some((place) => place >= views.size)) this.chosen = null;
   }
 
   /** Computes the label margin, the cell size, and the positions of groups and nodes. */
   layout(width) {
     const edge = this.groups.length > 1 ? LABELS : 0;
-    const cell = (width - edge - GAP * (this.groups.length - 1)) / this.beliefs.size;
+    const cell = (width - edge - GAP * (this.groups.length - 1)) / this.views.size;
     let first = 0;
     const blocks = this.groups.map(([name, members], nth) => {
       const block = { name, first, members, at: edge + first * cell + nth * GAP };
@@ -60,9 +60,9 @@ export class Matrix {
   }
 
   draw() {
-    if (!this.beliefs) return;
+    if (!this.views) return;
     const [context, width] = pen(this.canvas);
-    const { beliefs, chosen } = this, { size } = beliefs;
+    const { views, chosen } = this, { size } = views;
     const { edge, cell, blocks, place } = this.layout(width);
     this.paint();
     context.imageSmoothingEnabled = false;
@@ -134,9 +134,9 @@ export class Matrix {
 
   /** Renders each cell as one pixel. */
   paint() {
-    const { size, held, frozen } = this.beliefs;
-    const words = BELIEFS.map((belief) => {
-      const value = parseInt(colour(belief).slice(1), 16);
+    const { size, held, frozen } = this.views;
+    const words = STATES.map((state) => {
+      const value = parseInt(colour(state).slice(1), 16);
       return 0xff000000 | (value & 255) << 16 | value & 0xff00 | value >> 16;
     });
     this.cells.width = this.cells.height = size;
@@ -145,7 +145,7 @@ export class Matrix {
     for (let place = 0; place < size; place++) {
       // The diagonal shows the actual state of each node's process.
       const cell = place * (size + 1);
-      const really = frozen[place] ? "frozen" : this.beliefs.runs(place) ? "self" : "down";
+      const really = frozen[place] ? "frozen" : this.views.runs(place) ? "self" : "down";
       const value = parseInt(colour(really).slice(1), 16);
       pixels[cell] = 0xff000000 | (value & 255) << 16 | value & 0xff00 | value >> 16;
     }
@@ -165,7 +165,7 @@ export class Matrix {
   }
 
   moved(event) {
-    if (!this.beliefs) return;
+    if (!this.views) return;
     const { cell, border } = this.under(event);
     if (this.from && this.cut && Math.abs(event.clientX - this.from.clientX) > LINE) {
       this.canvas.setPointerCapture(event.pointerId);
@@ -180,7 +180,7 @@ export class Matrix {
     const { line } = this;
     this.from = this.line = null;
     if (line) this.cut(line);
-    else if (this.beliefs) this.choose(this.under(event).cell);
+    else if (this.views) this.choose(this.under(event).cell);
   }
 
   choose(cell) {
@@ -191,9 +191,9 @@ export class Matrix {
 
   key(event) {
     const way = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1] }[event.key];
-    if (!way || !this.beliefs) return;
+    if (!way || !this.views) return;
     event.preventDefault();
     const from = this.chosen ?? [0, 0];
-    this.choose(way.map((by, axis) => Math.max(0, Math.min(this.beliefs.size - 1, from[axis] + by))));
+    this.choose(way.map((by, axis) => Math.max(0, Math.min(this.views.size - 1, from[axis] + by))));
   }
 }

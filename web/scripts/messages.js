@@ -1,6 +1,6 @@
 // Message rows above the matrix. Each row shows which nodes have received a message or sent a notification for an alert.
 
-import { AWAITED, HELD, NOTIFIED } from "./beliefs.js";
+import { AWAITED, HELD, NOTIFIED } from "./views.js";
 import { colour, make, pen } from "./dom.js";
 import { duration } from "./units.js";
 
@@ -12,9 +12,9 @@ export class Messages {
     this.root = make("ol", { class: "messages", "aria-label": "Messages" });
   }
 
-  show(beliefs) {
-    this.beliefs = beliefs;
-    this.rows = Array.from({ length: Math.min(MESSAGES, beliefs.messages.length) }, () => {
+  show(views) {
+    this.views = views;
+    this.rows = Array.from({ length: Math.min(MESSAGES, views.messages.length) }, () => {
       const words = make("span"), canvas = make("canvas", { "aria-hidden": "true" });
       return { words, canvas, root: make("li", {}, words, canvas) };
     });
@@ -25,10 +25,10 @@ export class Messages {
   /** Draws the rows, aligned with the matrix columns. */
   draw(matrix) {
     if (!this.rows?.length) return;
-    const { beliefs } = this, { messages, now } = beliefs;
+    const { views } = this, { messages, now } = views;
     // Prefer messages that are still pending or have excess notifications, then the most recent ones.
     const begun = [...messages.keys()].filter((index) => messages[index].at <= now);
-    const open = (index) => +beliefs.isOpen(index);
+    const open = (index) => +views.isOpen(index);
     const later = (a, b) => messages[b].at - messages[a].at || b - a;
     const shown = begun.sort((a, b) => open(b) - open(a) || later(a, b)).slice(0, this.rows.length).sort(later);
     this.rows.forEach(({ words, canvas }, row) => {
@@ -41,24 +41,24 @@ export class Messages {
   drawRow(canvas, matrix, index) {
     const [context, width, height] = pen(canvas);
     if (index === undefined) return;
-    const { beliefs } = this, { cell, place } = matrix.layout(width);
-    const { notifications } = beliefs.messages[index], often = notifications !== null && beliefs.notified[index] > notifications;
+    const { views } = this, { cell, place } = matrix.layout(width);
+    const { notifications } = views.messages[index], often = notifications !== null && views.notified[index] > notifications;
     const colours = { 0: colour("band"), [AWAITED]: colour("unknown"), [HELD]: colour("alive"), [NOTIFIED]: colour(often ? "dead" : "accent") };
-    for (let member = 0; member < beliefs.size; member++) {
-      if (!beliefs.runs(member)) continue;
-      context.fillStyle = colours[beliefs.copy(index, member)];
+    for (let member = 0; member < views.size; member++) {
+      if (!views.runs(member)) continue;
+      context.fillStyle = colours[views.copy(index, member)];
       context.fillRect(place(member), 0, cell - (cell > 5 ? 1 : 0), height);
     }
   }
 
   /** Describes a message: `12.3s silence#2: received by 6 of 7 nodes, missing on node-3`. */
   tell(index) {
-    const { beliefs } = this, { name, at, notifications } = beliefs.messages[index];
-    const whose = (copy) => beliefs.names.filter((_, member) => beliefs.copy(index, member) === copy);
+    const { views } = this, { name, at, notifications } = views.messages[index];
+    const whose = (copy) => views.names.filter((_, member) => views.copy(index, member) === copy);
     const named = (before, names) => (names.length && names.length <= NAMES ? `, ${before} ${names.join(" and ")}` : "");
     const said = () => {
       if (notifications !== null) {
-        const times = beliefs.notified[index];
+        const times = views.notified[index];
         if (!times) return notifications ? "no notification yet" : "silenced";
         return `${times} notification${times > 1 ? "s" : ""}${named("sent by", whose(NOTIFIED))}`;
       }
@@ -66,7 +66,7 @@ export class Messages {
       const nodes = (count) => `${count} node${count === 1 ? "" : "s"}`;
       if (awaited.length) return `received by ${held} of ${nodes(held + awaited.length)}${named("missing on", awaited)}`;
       // The message may not be addressed to every running node.
-      const running = beliefs.names.filter((_, member) => beliefs.runs(member)).length;
+      const running = views.names.filter((_, member) => views.runs(member)).length;
       return held ? `received by ${held > 1 && held === running ? "all " : ""}${nodes(held)}` : "no longer on any node";
     };
     return `${duration(at)} ${name}: ${said()}`;

@@ -300,7 +300,7 @@ class Page {
     const replay = this.replays.get(this.seed) ?? this.replays.get(seed) ?? this.replays.values().next().value;
     this.play(replay);
     this.shown = this.replay.seed;
-    if (this.at !== null) this.player.goto(Math.max(0, Math.min(this.at, this.player.beliefs.end)));
+    if (this.at !== null) this.player.goto(Math.max(0, Math.min(this.at, this.player.views.end)));
     this.at = null;
     this.fresh = false;
     this.acts.show(this.replay, this.facts.entries);

@@ -1,6 +1,6 @@
 // The replay player: playback buttons, the time slider, the servers' roles, the locks and the membership matrix.
 
-import { BELIEFS, Beliefs } from "./beliefs.js";
+import { STATES, Views } from "./views.js";
 import { make, onRedraw } from "./dom.js";
 import { Locks, Story } from "./locks.js";
 import { Matrix } from "./matrix.js";
@@ -51,18 +51,18 @@ export class Player {
 
   /** Shows a run at the current playback time, or, if `fresh` is true, at its first time with two lock holders,
    *  in its first write outage or at its busiest time. */
-  show(replay, fresh = !this.beliefs) {
+  show(replay, fresh = !this.views) {
     const now = this.now;
     this.replay = replay;
-    this.beliefs = new Beliefs(replay);
-    this.timeline.show(this.beliefs, replay.acts);
-    this.roles.show(replay, this.beliefs.end);
-    this.locks.show(replay, this.beliefs.end);
+    this.views = new Views(replay);
+    this.timeline.show(this.views, replay.acts);
+    this.roles.show(replay, this.views.end);
+    this.locks.show(replay, this.views.end);
     this.story.show(replay);
-    this.matrix.show(this.beliefs, replay.groups);
-    this.messages.show(this.beliefs);
+    this.matrix.show(this.views, replay.groups);
+    this.messages.show(this.views);
     this.asked = this.matrix.chosen;
-    this.goto(fresh ? this.locks.overlapTime() ?? this.roles.outageTime() ?? this.timeline.busiestTime() : Math.min(now, this.beliefs.end));
+    this.goto(fresh ? this.locks.overlapTime() ?? this.roles.outageTime() ?? this.timeline.busiestTime() : Math.min(now, this.views.end));
     const { chosen } = this.matrix;
     if (chosen) this.tell(...chosen, true);
     else {
@@ -74,7 +74,7 @@ export class Player {
 
   goto(seconds) {
     this.now = seconds;
-    this.beliefs.goto(seconds);
+    this.views.goto(seconds);
     const words = this.summary();
     this.matrix.servers = this.roles.at(seconds);
     this.story.goto(seconds);
@@ -88,11 +88,11 @@ export class Player {
 
   /** Summarizes the cluster's state at the current time. */
   summary() {
-    const { counts, awaited, extra, end } = this.beliefs;
+    const { counts, awaited, extra, end } = this.views;
     // The slider moves in steps of 10ms, so its last position can be just before the end.
     if (this.now > end - 0.01 && this.replay.ends_ns) return "replay truncated (size limit reached)";
-    const troubles = ["suspect", "dead", "unknown"].map((name) => [counts[BELIEFS.indexOf(name)], name]).filter(([count]) => count);
-    const all = counts.reduce((sum, count) => sum + count, 0) - counts[BELIEFS.indexOf("stopped")];
+    const troubles = ["suspect", "dead", "unknown"].map((name) => [counts[STATES.indexOf(name)], name]).filter(([count]) => count);
+    const all = counts.reduce((sum, count) => sum + count, 0) - counts[STATES.indexOf("stopped")];
     const told = troubles.map(([count, name]) => `${quantity(count, "count")} ${name}`).join(", ");
     const words = [...this.locks.summary(this.now), ...this.roles.summary(this.now), told ? `${told} of ${quantity(all, "count")} member list entries` : "no suspect or dead nodes"];
     const open = awaited.filter((members) => members).length;
@@ -111,20 +111,20 @@ export class Player {
 
   step(forward) {
     this.pause();
-    const next = this.beliefs.step(this.now, forward), times = [...this.roles.times, ...this.story.times];
+    const next = this.views.step(this.now, forward), times = [...this.roles.times, ...this.story.times];
     this.goto(forward ? Math.min(next, ...times.filter((time) => time > this.now)) : Math.max(next, ...times.filter((time) => time < this.now)));
   }
 
   play() {
-    if (this.now >= this.beliefs.end) this.goto(0);
+    if (this.now >= this.views.end) this.goto(0);
     this.playing.textContent = "❚❚";
     this.playing.setAttribute("aria-label", "Stop playback");
     let last = performance.now();
     const next = (time) => {
-      const by = ((time - last) / 1000) * (this.beliefs.end / PLAYTIME);
+      const by = ((time - last) / 1000) * (this.views.end / PLAYTIME);
       last = time;
-      this.goto(Math.min(this.beliefs.end, this.now + Math.max(0, by)));
-      if (this.now < this.beliefs.end) this.timer = requestAnimationFrame(next);
+      this.goto(Math.min(this.views.end, this.now + Math.max(0, by)));
+      if (this.now < this.views.end) this.timer = requestAnimationFrame(next);
       else this.pause();
     };
     this.timer = requestAnimationFrame(next);
@@ -140,14 +140,14 @@ export class Player {
   /** Describes the subject's state in the observer's view, and keeps the description current during playback. */
   tell(observer, subject, chosen) {
     this.asked = [observer, subject];
-    const { names, size, held, frozen } = this.beliefs;
+    const { names, size, held, frozen } = this.views;
     const since = (time) => (time > 0 ? ` (since ${duration(time)})` : "");
-    const state = BELIEFS[held[observer * size + subject]];
+    const state = STATES[held[observer * size + subject]];
     const server = this.matrix.servers.find(({ slot }) => slot === observer);
     let words;
-    if (state === "stopped") words = `${names[observer]} is not running${since(this.beliefs.since(observer, observer))}.`;
+    if (state === "stopped") words = `${names[observer]} is not running${since(this.views.since(observer, observer))}.`;
     else if (observer === subject) words = `${names[observer]} ${frozen[observer] ? "is paused" : `is running${server ? ` as ${server.words}` : ""}`}.`;
-    else words = `${names[observer]} sees ${names[subject]} as ${state}${since(this.beliefs.since(observer, subject))}.`;
+    else words = `${names[observer]} sees ${names[subject]} as ${state}${since(this.views.since(observer, subject))}.`;
     // Avoid making screen readers repeat unchanged text.
     if (this.told.textContent !== words) this.told.textContent = words;
     if (chosen) this.onChosen(subject);

@@ -1,6 +1,6 @@
 // The time slider, drawn as a chart of suspect, dead and unknown entries with the timeline events.
 
-import { BELIEFS } from "./beliefs.js";
+import { STATES } from "./views.js";
 import { colour, make, pen } from "./dom.js";
 import { duration, ticks } from "./units.js";
 
@@ -10,9 +10,9 @@ const STEPS = 400;
 /** Height of the marker for a repeated event, in pixels. */
 const TICK = 6;
 /** Stacking order of the states, from bottom to top. */
-const LAYERS = ["unknown", "dead", "suspect"].map((name) => BELIEFS.indexOf(name));
+const LAYERS = ["unknown", "dead", "suspect"].map((name) => STATES.indexOf(name));
 /** Index of the excess notification count in a curve point. */
-const EXTRA = BELIEFS.length;
+const EXTRA = STATES.length;
 
 /** Returns a function that converts seconds to a position on a canvas whose time axis ends at `end`. */
 export const timeAxis = (width, end) => (seconds) => EDGE + (seconds / end) * (width - 2 * EDGE);
@@ -25,11 +25,11 @@ export class Timeline {
     this.root = make("div", { class: "timeline" }, this.canvas, this.slider);
   }
 
-  show(beliefs, acts) {
-    this.end = beliefs.end;
+  show(views, acts) {
+    this.end = views.end;
     this.acts = acts;
-    this.curve = beliefs.curve(STEPS);
-    this.slider.max = beliefs.end;
+    this.curve = views.curve(STEPS);
+    this.slider.max = views.end;
   }
 
   /** Returns the busiest time: the first peak in the number and variety of entries that are not alive. */
@@ -58,8 +58,8 @@ export class Timeline {
     const most = Math.max(1, ...sums.map((layers) => layers.at(-1)));
     this.drawActs(context, x, ground);
     const points = sums.map((layers, step) => [x((step / STEPS) * this.end), layers.map((sum) => ground - (sum / most) * (ground - top))]);
-    LAYERS.forEach((belief, layer) => {
-      context.fillStyle = colour(BELIEFS[belief]);
+    LAYERS.forEach((state, layer) => {
+      context.fillStyle = colour(STATES[state]);
       context.beginPath();
       for (const [x, heights] of points) context.lineTo(x, heights[layer + 1]);
       for (const [x, heights] of points.toReversed()) context.lineTo(x, heights[layer]);

@@ -1,6 +1,6 @@
 // Unit tests for the scripts. They do not load a page.
 
-import { Beliefs } from "../scripts/beliefs.js";
+import { Views } from "../scripts/views.js";
 import { curveAxes } from "../scripts/curves.js";
 import { Messages } from "../scripts/messages.js";
 import { unpackBase91 } from "../scripts/packed.js";
@@ -46,29 +46,29 @@ function locks(replay) {
 const START = [[0, 0, 0, STARTS], [0, 1, 1, STARTS], [0, 0, 0, KNOWS_ALL], [0, 1, 1, KNOWS_ALL]];
 
 export default async function scripts() {
-  const beliefs = new Beliefs(replay([...START, [10, 0, 1, SUSPECT], [11, 0, 1, ALIVE], [20, 0, 1, ALIVE], [30, 1, 1, RENAMED]]));
+  const views = new Views(replay([...START, [10, 0, 1, SUSPECT], [11, 0, 1, ALIVE], [20, 0, 1, ALIVE], [30, 1, 1, RENAMED]]));
   const since = (seconds) => {
-    beliefs.goto(seconds);
-    return beliefs.since(0, 1);
+    views.goto(seconds);
+    return views.since(0, 1);
   };
   check("confirming a state does not reset its age", since(25) === 11, since(25));
   check("a renamed node is unknown from the time of the rename", since(35) === 30, since(35));
 
-  const namesakes = new Beliefs(replay([...START, [10, 0, 0, STOPS], [20, 1, 0, RENAMED], [20, 0, 0, STARTS]]));
+  const namesakes = new Views(replay([...START, [10, 0, 0, STOPS], [20, 1, 0, RENAMED], [20, 0, 0, STARTS]]));
   namesakes.goto(25);
   check("a node that starts under another node's name inherits its state", namesakes.held[2] === ALIVE, namesakes.held);
 
-  const apart = new Beliefs(replay([...START, [10, 0, 1, FORGOTTEN]]));
+  const apart = new Views(replay([...START, [10, 0, 1, FORGOTTEN]]));
   apart.goto(20);
-  const state = Player.prototype.summary.call({ beliefs: apart, now: 20, replay: {}, roles: roles({}), locks: locks({}) });
+  const state = Player.prototype.summary.call({ views: apart, now: 20, replay: {}, roles: roles({}), locks: locks({}) });
   check("the summary counts removed members", state === "1 unknown of 2 member list entries", state);
 
   const long = { ...replay(START), ends_ns: 90_431_320_041 };
-  const last = Player.prototype.summary.call({ beliefs: new Beliefs(long), now: 90.43, replay: long });
+  const last = Player.prototype.summary.call({ views: new Views(long), now: 90.43, replay: long });
   check("the last slider position reports a truncated replay", last === "replay truncated (size limit reached)", last);
 
   const player = Object.assign(Object.create(Player.prototype), {
-    beliefs, replay: {}, clock: {}, state: {}, told: {}, matrix: {}, roles: roles({}), locks: locks({}), story: { goto() {} }, timeline: { set() {} }, draw() {}, onMoved() {},
+    views, replay: {}, clock: {}, state: {}, told: {}, matrix: {}, roles: roles({}), locks: locks({}), story: { goto() {} }, timeline: { set() {} }, draw() {}, onMoved() {},
   });
   player.goto(5);
   player.tell(0, 1);
@@ -89,14 +89,14 @@ export default async function scripts() {
 
   const silence = { name: "silence", at_ns: 5e9, notifications: null };
   const restart = replay([...START, [5, 0, 0, SPREADS], [5, 0, 0, HAS], [6, 1, 0, HAS], [10, 1, 1, STOPS], [11, 1, 1, STARTS]]);
-  const spread = new Beliefs({ ...restart, messages: [silence] });
+  const spread = new Views({ ...restart, messages: [silence] });
   const told = [5, 7, 10, 12].map((seconds) => {
     spread.goto(seconds);
-    return Messages.prototype.tell.call({ beliefs: spread }, 0).split(": ")[1];
+    return Messages.prototype.tell.call({ views: spread }, 0).split(": ")[1];
   });
   check("“all” means that every running node has the message", told.join("; ") === "received by 1 of 2 nodes, missing on b; received by all 2 nodes; received by 1 node; received by 1 node", told.join("; "));
 
-  const curve = beliefs.curve(10).map(({ worst }) => worst[SUSPECT]);
+  const curve = views.curve(10).map(({ worst }) => worst[SUSPECT]);
   check("the curve shows a suspicion between two samples", curve.join("") === "01000000000", curve);
 
   const ends = [[], [0], [10]].map((values) => axisEnd(values, "ns"));

@@ -1,8 +1,8 @@
 //! The application's implementation of memberlist's `Delegate` and `EventDelegate`.
 
 use wavetank_protocol::{
-    belief::{AddressId, MemberId},
     formulas,
+    member::{AddressId, MemberId},
     message::{Message, Packet, Purpose},
     queue::Budget,
     swim::{
@@ -102,7 +102,7 @@ impl<O: AppOutbox> Outbox for AppDelegate<'_, O> {
                 self.app.received.push(message_id);
                 return;
             }
-            Event::BeliefChanged { .. } | Event::Merged { .. } => self.app.swim_events.push(event),
+            Event::StateChanged { .. } | Event::Merged { .. } => self.app.swim_events.push(event),
             Event::Joined { by: JoinInitiator::Reconnect | JoinInitiator::Rejoin, .. } => {
                 self.app.swim_events.push(event);
                 return;

@@ -6,7 +6,7 @@
 //! it ([`Messages::sweep`]).
 
 use smallvec::SmallVec;
-use wavetank_protocol::belief::Interner;
+use wavetank_protocol::member::Interner;
 
 /// One version of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Events that applications report to observers.
 
 use wavetank_protocol::{
-    belief::MemberId,
+    member::MemberId,
     time::{Nanos, Time},
 };
 

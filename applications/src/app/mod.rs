@@ -31,7 +31,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use smallvec::smallvec;
 use wavetank_protocol::{
-    belief::{AddressId, MemberId, Status},
+    member::{AddressId, MemberId, Status},
     message::{Message, Packet},
     queue::{BroadcastName, BroadcastQueue, Notify},
     rng::{CounterRng, RngKeys},
@@ -457,7 +457,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
 
     /// Returns a member's status in the node's view, or `None` if the member is unknown.
     fn status(&self, member: MemberId) -> Option<Status> {
-        self.env.view.get(member).map(|belief| self.env.world.interner.belief(belief).status)
+        self.env.view.get(member).map(|state| self.env.world.interner.state(state).status)
     }
 
     /// Returns whether a member is alive or suspect in the node's view.

@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 
 use smallvec::{SmallVec, smallvec};
 use wavetank_protocol::{
-    belief::MemberId,
     formulas::retransmit_limit,
+    member::MemberId,
     message::Message,
     queue::{BroadcastName, BroadcastQueue, Budget, Notify},
     rng::{CounterRng, Rng},

@@ -13,8 +13,8 @@
 
 use smallvec::SmallVec;
 use wavetank_protocol::{
-    belief::{AddressId, MemberId},
     formulas,
+    member::{AddressId, MemberId},
     message::Message,
     queue::{BroadcastName, Notify},
     rng::{CounterRng, Rng},

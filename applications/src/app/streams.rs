@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use wavetank_protocol::{
-    belief::AddressId,
+    member::AddressId,
     swim::{StreamAction, StreamEvent, StreamKind, StreamMessage},
     time::{NEVER, Time},
     view::View,

@@ -3,7 +3,7 @@
 //! Members gossip and run push/pull syncs within their zone. Bridges also do so with the bridges in
 //! other zones.
 
-use wavetank_protocol::belief::{MemberId, Status};
+use wavetank_protocol::member::{MemberId, Status};
 
 /// The zone and bridge role of each member.
 #[derive(Debug, Default)]

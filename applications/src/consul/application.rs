@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::MemberId,
+    member::MemberId,
     time::{HOUR, MINUTE, SECOND},
 };
 

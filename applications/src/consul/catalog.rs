@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use wavetank_protocol::{Time, belief::MemberId};
+use wavetank_protocol::{Time, member::MemberId};
 
 use super::{Definitions, Error, Health, LockId, ServiceId};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use wavetank_protocol::{
     Nanos,
-    belief::AddressId,
+    member::AddressId,
     time::{SECOND, Time},
 };
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::MemberId,
+    member::MemberId,
     serf::Status,
     time::{MILLISECOND, MINUTE, SECOND},
 };

@@ -3,7 +3,7 @@
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::MemberId,
+    member::MemberId,
     time::{MINUTE, SECOND, next_tick},
 };
 

@@ -38,7 +38,7 @@ pub use local::REAP_INTERVAL;
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     serf::Status,
     time::SECOND,
 };

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use wavetank_protocol::{NEVER, Time, belief::MemberId, serf::Status};
+use wavetank_protocol::{NEVER, Time, member::MemberId, serf::Status};
 
 use super::{
     Agent, Catalog, Command, Definitions, Error, Event, Session, Start, leader::RECONCILE_INTERVAL,

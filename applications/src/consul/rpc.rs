@@ -6,7 +6,7 @@
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::AddressId,
+    member::AddressId,
     time::{MINUTE, SECOND},
 };
 

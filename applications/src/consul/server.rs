@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     serf::Status,
     time::SECOND,
 };

@@ -1,7 +1,7 @@
 //! A server's view of the WAN pool: flood joins, and the routes to other datacenters
 //! (`router/serf_flooder.go`, `router/serf_adapter.go`).
 
-use wavetank_protocol::{NEVER, Nanos, Time, belief::AddressId, serf::Status, time::MINUTE};
+use wavetank_protocol::{NEVER, Nanos, Time, member::AddressId, serf::Status, time::MINUTE};
 
 use super::{Agent, Config, Datacenter, Event, Peer, Start};
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use wavetank_protocol::belief::AddressId;
+use wavetank_protocol::member::AddressId;
 
 /// An election term, starting at 1.
 pub type Term = u64;

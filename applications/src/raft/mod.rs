@@ -16,7 +16,7 @@ pub use log::{Change, Configuration, Data, Entry, Index, Server, ServerId, Stora
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::AddressId,
+    member::AddressId,
     time::{MILLISECOND, SECOND},
 };
 

@@ -20,9 +20,9 @@ use rand_chacha::{
 };
 
 use crate::{
-    belief::{AddressId, Attributes, AttributesId, Interner, MemberId},
     config::Config,
     intern::LiveIds,
+    member::{AddressId, Attributes, AttributesId, Interner, MemberId},
     serf::{
         Config as SerfConfig,
         lamport::LTime,

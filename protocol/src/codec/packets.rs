@@ -7,7 +7,7 @@ use super::{
     encode_member,
 };
 use crate::{
-    belief::{AddressId, Belief, MemberId, Status},
+    member::{AddressId, MemberId, MemberState, Status},
     message::{AckPayload, Envelope, Message, MessageKind, Packet, Primary, Purpose},
     serf::{self, coordinate::Coordinate},
     wire::{self, Malformed, MessageType, compound, packet},
@@ -90,8 +90,8 @@ impl Codec {
                 let (member, attributes) =
                     self.decode_alive(directory, node, (address, *port), meta, versions)?;
                 let (status, incarnation) = (Status::Alive, *incarnation);
-                let belief = Belief { member, status, incarnation, attributes };
-                return Some(Message::alive(directory.tables().interner.intern_belief(belief)));
+                let state = MemberState { member, status, incarnation, attributes };
+                return Some(Message::alive(directory.tables().interner.intern_state(state)));
             }
             wire::Message::User(bytes) => {
                 return self.decode_user(directory, local, bytes).map(Message::user);
@@ -154,8 +154,8 @@ impl Codec {
             MessageKind::Suspect => MessageType::Suspect,
             MessageKind::Dead => MessageType::Dead,
         };
-        let Belief { member, incarnation, attributes, .. } =
-            directory.tables().interner.belief(message.belief());
+        let MemberState { member, incarnation, attributes, .. } =
+            directory.tables().interner.state(message.state_id());
         let node = encode_member(directory, member);
         if kind == MessageType::Alive {
             let (address, port, meta, versions) =

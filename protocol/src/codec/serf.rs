@@ -5,8 +5,8 @@ use super::{
     encode_member,
 };
 use crate::{
-    belief::{Attributes, Interner, MemberId},
     config::Config,
+    member::{Attributes, Interner, MemberId},
     order::MemberOrder,
     serf::{
         self, LocalState, Status,

@@ -5,7 +5,7 @@ use super::{
     packets::{ping, ping_target},
 };
 use crate::{
-    belief::{Belief, BeliefId, MemberId, Status},
+    member::{MemberId, MemberState, MemberStateId, Status},
     order::MemberOrder,
     swim::StreamMessage,
     view::PlainTable,
@@ -120,9 +120,9 @@ impl Codec {
     ) -> DecodedStream {
         let (mut table, mut order, mut senders) = (PlainTable::default(), Vec::new(), Vec::new());
         for node in &state.nodes {
-            let Some((member, belief)) = self.decode_entry(directory, node) else { continue };
+            let Some((member, member_state)) = self.decode_entry(directory, node) else { continue };
             if table.get(member).is_none() {
-                table.set(member, belief);
+                table.set(member, member_state);
                 order.push(member);
                 senders.extend((node.state == Status::Alive as i64).then_some(member));
             }
@@ -142,17 +142,17 @@ impl Codec {
         &mut self,
         directory: &mut dyn Directory,
         node: &PushNodeState<'_>,
-    ) -> Option<(MemberId, BeliefId)> {
+    ) -> Option<(MemberId, MemberStateId)> {
         let PushNodeState { name, address, port, meta, incarnation, state, versions } = node;
         let statuses = [Status::Alive, Status::Suspect, Status::Dead, Status::Left];
         let status = statuses.into_iter().find(|status| *status as i64 == *state)?;
         let (member, attributes) = if status == Status::Alive {
             self.decode_alive(directory, name, (address, *port), meta, versions)?
         } else {
-            (decode_member(directory, name)?, crate::belief::Interner::NO_ATTRIBUTES)
+            (decode_member(directory, name)?, crate::member::Interner::NO_ATTRIBUTES)
         };
-        let belief = Belief { member, status, incarnation: *incarnation, attributes };
-        Some((member, directory.tables().interner.intern_belief(belief)))
+        let member_state = MemberState { member, status, incarnation: *incarnation, attributes };
+        Some((member, directory.tables().interner.intern_state(member_state)))
     }
 
     /// Encodes a message. `user_state` is the delegate's state for a push/pull sync, unless the
@@ -178,8 +178,8 @@ impl Codec {
             StreamMessage::State { members, join, user_state: id } => {
                 let (mut nodes, mut records) = (0, Vec::new());
                 for (member, id) in directory.tables().lists.export(members) {
-                    let Belief { status, incarnation, attributes, .. } =
-                        directory.tables().interner.belief(id);
+                    let MemberState { status, incarnation, attributes, .. } =
+                        directory.tables().interner.state(id);
                     let name = encode_member(directory, member);
                     let alive = self.encode_alive(directory, local, (member, attributes));
                     let Some((address, port, meta, versions)) = alive else { continue };

@@ -6,13 +6,13 @@ use std::{
 };
 
 use super::{
-    Config, ConfigError, ConnectionId, Error, Key, MemberState, Transmit,
+    Config, ConfigError, ConnectionId, Error, Key, MemberStatus, Transmit,
     node::{CallEnv, Endpoint, Layer, START, packet_limit, timeout_nanos},
     store::Effect,
 };
 use crate::{
-    belief::{Belief, BeliefId},
     intern::LiveIds,
+    member::{MemberState, MemberStateId},
     message::Message,
     queue::{BroadcastName, Notify},
     swim::{Event, Input, JoinInitiator, Node},
@@ -27,8 +27,8 @@ pub struct Member {
     pub name: String,
     /// The member's address.
     pub address: SocketAddr,
-    /// The member's state in this node's view.
-    pub state: MemberState,
+    /// The member's status in this node's view.
+    pub status: MemberStatus,
     /// The member's metadata.
     pub meta: Vec<u8>,
 }
@@ -107,15 +107,15 @@ impl Memberlist {
 
     /// Returns the alive and suspect members, including this node, in arbitrary order (`Members`).
     pub fn members(&self) -> impl Iterator<Item = Member> {
-        let all = self.0.store.view.iter().map(|(_, belief)| member(&self.0, belief));
-        all.filter(|member| !member.state.is_dead_or_left())
+        let all = self.0.store.view.iter().map(|(_, state)| member(&self.0, state));
+        all.filter(|member| !member.status.is_dead_or_left())
     }
 
     /// Returns the alive or suspect member with this name.
     pub fn member(&self, name: &str) -> Option<Member> {
         let store = &self.0.store;
         let found = member(&self.0, store.view.get(*store.names.get(name)?)?);
-        (!found.state.is_dead_or_left()).then_some(found)
+        (!found.status.is_dead_or_left()).then_some(found)
     }
 
     /// Joins a cluster by syncing with each address in turn (`Join`). Replaces an unfinished join.
@@ -214,12 +214,12 @@ impl Memberlist {
     }
 }
 
-fn member(endpoint: &Endpoint<Plain>, belief: BeliefId) -> Member {
-    let Belief { member, status, attributes, .. } = endpoint.store.world.interner.belief(belief);
+fn member(endpoint: &Endpoint<Plain>, state: MemberStateId) -> Member {
+    let MemberState { member, status, attributes, .. } = endpoint.store.world.interner.state(state);
     Member {
         name: endpoint.store.name(member),
         address: endpoint.address_in(attributes),
-        state: status,
+        status,
         meta: endpoint.codec.meta(member, attributes).to_vec(),
     }
 }
@@ -238,11 +238,13 @@ impl Layer for Plain {
     fn translate(endpoint: &mut Endpoint<Self>, effect: &Effect) -> Option<MemberlistEvent> {
         let Effect::Swim(event) = *effect else { return None };
         Some(match event {
-            Event::BeliefChanged { old, new, .. } => {
+            Event::StateChanged { old, new, .. } => {
                 let old = old.map(|old| member(endpoint, old));
                 let new = member(endpoint, new);
-                match (old.filter(|old| !old.state.is_dead_or_left()), new.state.is_dead_or_left())
-                {
+                match (
+                    old.filter(|old| !old.status.is_dead_or_left()),
+                    new.status.is_dead_or_left(),
+                ) {
                     (None, false) => MemberlistEvent::Joined(new),
                     (Some(_), true) => MemberlistEvent::Left(new),
                     (Some(old), false) if old.meta != new.meta => MemberlistEvent::Updated(new),

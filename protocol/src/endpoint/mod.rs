@@ -114,7 +114,7 @@ mod store;
 use std::{fmt, net::SocketAddr};
 
 pub use crate::{
-    belief::Status as MemberState,
+    member::Status as MemberStatus,
     serf::{Status as SerfStatus, event::MemberEvent},
     wire::{
         Malformed,

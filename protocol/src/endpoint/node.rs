@@ -14,10 +14,10 @@ use super::{
     store::{Effect, Effects, Store},
 };
 use crate::{
-    belief::{AddressId, AttributesId, MemberId},
     codec::{Codec, Directory as _, LocalNode},
     config::{self, Encryption},
     intern::LiveIds,
+    member::{AddressId, AttributesId, MemberId},
     message::Packet,
     rng::RngKeys,
     serf::{self, tags::META_MAX_SIZE},

@@ -12,9 +12,9 @@ use super::{
     store::{Effect, Effects},
 };
 use crate::{
-    belief::{AttributesId, MemberId},
     codec::Directory as _,
     intern::LiveIds,
+    member::{AttributesId, MemberId},
     serf::{
         self, Agent, Event, ReceivedQuery, SavedSnapshot, SerfOutbox as _,
         event::Receipt,

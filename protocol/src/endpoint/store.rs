@@ -6,10 +6,10 @@ use std::{
 };
 
 use crate::{
-    belief::{AddressId, Interner, MemberId},
     codec::Directory,
     formulas,
     intern::{InternTable, LiveIds},
+    member::{AddressId, Interner, MemberId},
     message::{Message, Packet},
     queue::{BroadcastQueue, Budget},
     rng::RngKeys,

@@ -20,7 +20,7 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
-use crate::{belief::MemberId, intern::LiveIds, message::Message, prefetch::prefetch_all};
+use crate::{intern::LiveIds, member::MemberId, message::Message, prefetch::prefetch_all};
 use log::Log;
 
 /// The name of a broadcast. A new broadcast invalidates an earlier one of the same name

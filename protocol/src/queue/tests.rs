@@ -5,12 +5,15 @@ use std::{
 
 use super::*;
 use crate::{
-    belief::BeliefId,
+    member::MemberStateId,
     rng::{Rng, RngKeys},
 };
 
 fn suspect(member: u32, from: u32) -> (BroadcastName, Message) {
-    (BroadcastName::Member(MemberId(member)), Message::suspect(BeliefId(member), MemberId(from)))
+    (
+        BroadcastName::Member(MemberId(member)),
+        Message::suspect(MemberStateId(member), MemberId(from)),
+    )
 }
 
 fn push(queue: &mut BroadcastQueue, (name, message): (BroadcastName, Message), len: u32) {
@@ -30,12 +33,12 @@ fn broadcasts_are_ordered_by_fewest_transmits_then_longest_then_newest() {
     for (member, len) in [(1, 2), (2, 999), (3, 2), (4, 50)] {
         push(&mut queue, suspect(member, 9), len);
     }
-    let order: Vec<_> = queue.items().map(|(_, i)| i.message.belief().0).collect();
+    let order: Vec<_> = queue.items().map(|(_, i)| i.message.state_id().0).collect();
     assert_eq!(order, [2, 4, 3, 1]);
     // A broadcast that does not fit does not block the others.
-    let sent: Vec<_> = fill(&mut queue, 58, 4).iter().map(|m| m.belief().0).collect();
+    let sent: Vec<_> = fill(&mut queue, 58, 4).iter().map(|m| m.state_id().0).collect();
     assert_eq!(sent, [4, 3]);
-    let order: Vec<_> = queue.items().map(|(t, i)| (t, i.message.belief().0)).collect();
+    let order: Vec<_> = queue.items().map(|(t, i)| (t, i.message.state_id().0)).collect();
     assert_eq!(order, [(0, 2), (0, 1), (1, 4), (1, 3)]);
 }
 
@@ -62,7 +65,7 @@ fn a_new_broadcast_invalidates_an_older_one_with_the_same_name() {
     push(&mut queue, suspect(2, 8), 31);
     push(&mut queue, suspect(1, 9), 31);
     let froms: Vec<_> =
-        queue.items().map(|(_, i)| (i.message.belief().0, i.message.from().0)).collect();
+        queue.items().map(|(_, i)| (i.message.state_id().0, i.message.from().0)).collect();
     assert_eq!(froms, [(1, 9), (2, 8)]);
 }
 
@@ -85,12 +88,12 @@ fn b1_an_id_counter_reset_lets_a_broadcast_replace_an_unrelated_one() {
     push(&mut queue, suspect(1, 9), 31); // ID 2, and the counter resets to 0
     push(&mut queue, suspect(2, 9), 31); // ID 1
     push(&mut queue, suspect(3, 9), 31); // ID 2, which replaces the broadcast about member 1
-    let left: Vec<_> = queue.items().map(|(_, i)| i.message.belief().0).collect();
+    let left: Vec<_> = queue.items().map(|(_, i)| i.message.state_id().0).collect();
     assert_eq!(left, [3, 2]);
     assert_eq!(queue.take_replaced(), 1);
     // The stale name deletes the other item by its key.
     push(&mut queue, suspect(1, 7), 31);
-    let left: Vec<_> = queue.items().map(|(_, i)| i.message.belief().0).collect();
+    let left: Vec<_> = queue.items().map(|(_, i)| i.message.state_id().0).collect();
     assert_eq!(left, [1, 2]);
 }
 
@@ -101,7 +104,7 @@ fn b1_a_sent_broadcast_is_replaced_when_another_reaches_its_transmit_count() {
     fill(&mut queue, 1398, 8); // only item: ID 1, one transmit, and the counter resets to 0
     push(&mut queue, suspect(2, 8), 31); // ID 1
     fill(&mut queue, 33, 8); // only the unsent broadcast fits
-    let left: Vec<_> = queue.items().map(|(t, i)| (t, i.message.belief().0)).collect();
+    let left: Vec<_> = queue.items().map(|(t, i)| (t, i.message.state_id().0)).collect();
     assert_eq!(left, [(1, 2)]);
 }
 
@@ -249,7 +252,7 @@ fn the_queue_matches_the_reference_implementation() {
                     1 => BroadcastName::Unique,
                     _ => BroadcastName::Member(MemberId(rng.below(many))),
                 };
-                let message = Message::suspect(BeliefId(step), MemberId(rng.below(9)));
+                let message = Message::suspect(MemberStateId(step), MemberId(rng.below(9)));
                 let len = [31, 31, 31, 40, 90][rng.below(5) as usize];
                 let notify = if rng.below(9) == 0 { Notify::Call(step) } else { Notify::None };
                 queue.push(name, message, len, notify, id_reset);

@@ -8,7 +8,7 @@ use super::{
     Config, QueueName, Queues, Serf, SerfState, Shared, Status, WaitingCall, members::Record,
 };
 use crate::{
-    belief::{Interner, MemberId},
+    member::{Interner, MemberId},
     serf::wire::len,
     swim::{Includes, World, ensure},
     time::{NEVER, Time, next_tick},

@@ -25,7 +25,7 @@ use super::{
     payloads::MessageBodyId,
 };
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     time::{NEVER, Nanos, Time},
 };
 

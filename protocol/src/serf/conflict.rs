@@ -12,7 +12,7 @@ use super::{
     queries::QueryPurpose,
 };
 use crate::{
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     swim::Env,
     view::View,
 };

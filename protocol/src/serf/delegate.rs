@@ -4,9 +4,9 @@
 
 use super::{RngPurpose, Serf, SerfOutbox};
 use crate::{
-    belief::{AddressId, MemberId},
     config::Config,
     formulas,
+    member::{AddressId, MemberId},
     message::{AckPayload, Message, Packet, Primary},
     order::MemberOrder,
     rng::{Rng, RngKeys},
@@ -76,7 +76,7 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
                     self.notify_ping_complete(target, after, payload);
                 }
             }
-            Event::BeliefChanged { .. }
+            Event::StateChanged { .. }
             | Event::UserMessage { .. }
             | Event::Merged { .. }
             | Event::Conflict { .. } => self.serf.push_swim_event(event),

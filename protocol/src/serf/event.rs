@@ -7,8 +7,8 @@ use super::{
     status::Status,
 };
 use crate::{
-    belief::{AddressId, AttributesId, MemberId},
     config::Encryption,
+    member::{AddressId, AttributesId, MemberId},
     swim::Via,
     time::Nanos,
 };

@@ -10,7 +10,7 @@ use super::{
     payloads::SerfMessage,
 };
 use crate::{
-    belief::{AttributesId, BeliefId, MemberId, PORT},
+    member::{AttributesId, MemberId, MemberStateId, PORT},
     queue::Notify,
     swim::Via,
     time::{Nanos, Time},
@@ -58,15 +58,15 @@ pub(super) enum Forced {
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     /// Handles a change in memberlist's member list, like Serf's `NotifyJoin`, `NotifyLeave` and
     /// `NotifyUpdate`.
-    pub(super) fn handle_belief_change(
+    pub(super) fn handle_state_change(
         &mut self,
         member: MemberId,
-        old: Option<BeliefId>,
-        new: BeliefId,
+        old: Option<MemberStateId>,
+        new: MemberStateId,
     ) {
         let interner = &self.env.world.interner;
-        let old = old.map(|o| interner.belief(o));
-        let new = interner.belief(new);
+        let old = old.map(|o| interner.state(o));
+        let new = interner.state(new);
         let was_alive = old.is_some_and(|o| !o.status.is_dead_or_left());
         match (was_alive, !new.status.is_dead_or_left()) {
             (false, true) => self.handle_node_join(member, new.attributes),

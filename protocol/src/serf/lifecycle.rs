@@ -16,8 +16,8 @@ use super::{
     snapshot::{SnapshotFile, Snapshotter},
 };
 use crate::{
-    belief::{AddressId, AttributesId, MemberId, PORT},
     config::Compat,
+    member::{AddressId, AttributesId, MemberId, PORT},
     queue::Notify,
     swim::{ConvergedStart, Env, Identity, Includes, JoinInitiator, Node, ProcessStart, Via},
     time::{NEVER, Nanos, Time},

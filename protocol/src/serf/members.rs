@@ -9,8 +9,8 @@ use rustc_hash::FxHashMap;
 
 use super::{SerfOutbox, lamport::LTime, status::Status};
 use crate::{
-    belief::{AttributesId, BeliefId, Interner, MemberId},
     intern::{InternTable, LiveIds},
+    member::{AttributesId, Interner, MemberId, MemberStateId},
     rng::Rng,
     serf::wire::len,
     swim::{Env, Includes},
@@ -33,21 +33,21 @@ pub struct Record {
 pub const NO_RECORD: Record =
     Record { ltime: 0, attributes: Interner::NO_ATTRIBUTES, status: Status::None };
 
-/// Assigns an ID to every record that any node has had. The IDs have the type `BeliefId` so that a
-/// [`View`] can store them.
+/// Assigns an ID to every record that any node has had. The IDs have the type `MemberStateId` so
+/// that a [`View`] can store them.
 #[derive(Debug, Default)]
 pub struct RecordInterner(InternTable<Record>);
 
 impl RecordInterner {
     /// Returns the record with the given ID.
     #[inline]
-    pub fn get(&self, id: BeliefId) -> Record {
+    pub fn get(&self, id: MemberStateId) -> Record {
         self.0[id.0]
     }
 
     /// Returns a record's ID, assigning one if the record is new.
-    pub fn intern(&mut self, record: Record) -> BeliefId {
-        BeliefId(self.0.intern(record))
+    pub fn intern(&mut self, record: Record) -> MemberStateId {
+        MemberStateId(self.0.intern(record))
     }
 
     /// Frees the records that are not live, and marks the attributes of the others.
@@ -149,7 +149,7 @@ impl MemberSummary {
         first: MemberId,
         attributes: &[AttributesId],
         records: &mut RecordInterner,
-    ) -> (Self, Vec<BeliefId>) {
+    ) -> (Self, Vec<MemberStateId>) {
         let (mut summary, mut ids) = (Self::default(), Vec::with_capacity(attributes.len()));
         for (member, &attributes) in (first.0..).map(MemberId).zip(attributes) {
             let ltime = (member.0 - first.0).into();
@@ -290,11 +290,11 @@ mod tests {
         let record =
             |ltime, status| Record { ltime, attributes: AttributesId(ltime as u32), status };
         let alive: Vec<_> = (0..9).map(|i| records.intern(record(i, Status::Alive))).collect();
-        assert_eq!(alive, (0..9).map(BeliefId).collect::<Vec<_>>());
+        assert_eq!(alive, (0..9).map(MemberStateId).collect::<Vec<_>>());
         let other = records.intern(record(4, Status::Failed));
-        assert_eq!((other, records.get(other)), (BeliefId(9), record(4, Status::Failed)));
+        assert_eq!((other, records.get(other)), (MemberStateId(9), record(4, Status::Failed)));
         assert_eq!(records.intern(record(4, Status::Failed)), other);
-        assert_eq!(records.intern(record(4, Status::Alive)), BeliefId(4));
-        assert_eq!(records.intern(record(u64::MAX, Status::Left)), BeliefId(10));
+        assert_eq!(records.intern(record(4, Status::Alive)), MemberStateId(4));
+        assert_eq!(records.intern(record(u64::MAX, Status::Left)), MemberStateId(10));
     }
 }

@@ -52,7 +52,7 @@ pub mod wire;
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::{
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     message::AckPayload,
     queue::Notify,
     rng::{CounterRng, RngKeys},
@@ -421,8 +421,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     /// Handles a memberlist event.
     fn handle_swim_event(&mut self, event: swim::Event) {
         match event {
-            swim::Event::BeliefChanged { member, old, new, .. } => {
-                self.handle_belief_change(member, old, new);
+            swim::Event::StateChanged { member, old, new, .. } => {
+                self.handle_state_change(member, old, new);
             }
             swim::Event::UserMessage { message_id } => self.handle_user_message(message_id),
             swim::Event::Merged { join, user_state } => {

@@ -9,8 +9,8 @@ use rustc_hash::FxHashMap;
 
 use super::{filter::Filter, lamport::LTime};
 use crate::{
-    belief::{AddressId, AttributesId, Interner, MemberId},
     intern::{IdSet, InternTable, LiveIds, Slab},
+    member::{AddressId, AttributesId, Interner, MemberId},
     time::Nanos,
 };
 

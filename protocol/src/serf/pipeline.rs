@@ -18,7 +18,7 @@ use super::{
     queries::ReceivedQuery,
 };
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     swim::Includes,
     time::{NEVER, Nanos, Time},
     view::View,

@@ -12,7 +12,7 @@ use super::{
     members::member_record,
 };
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     queue::Notify,
     swim::Input,
     time::{NEVER, Time},

@@ -12,7 +12,7 @@ use super::{
     wire::{StateLen, len},
 };
 use crate::{
-    belief::{Interner, MemberId},
+    member::{Interner, MemberId},
     swim::{Includes, UserState, Via},
     view::{PushPullStateId, View},
     wire::len::raw_len,

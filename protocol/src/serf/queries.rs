@@ -12,8 +12,8 @@ use super::{
     ring::RingInsertion,
 };
 use crate::{
-    belief::{AddressId, MemberId},
     formulas,
+    member::{AddressId, MemberId},
     queue::Notify,
     rng::Rng,
     swim::{Includes, Via},

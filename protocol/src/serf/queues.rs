@@ -173,7 +173,7 @@ mod tests {
         let mut out = Vec::new();
         let room = DelegateBudget { overhead: 3, limit };
         queues.fill(&room, transmits, true, &mut out);
-        out.iter().map(|m| m.belief().0).collect()
+        out.iter().map(|m| m.state_id().0).collect()
     }
 
     /// Checks which messages go into each packet (serf 6.2). Each message's ID is its length.

@@ -3,7 +3,7 @@
 
 use super::{Agent, Event, RngPurpose, SerfOutbox, SerfState, members::member_record};
 use crate::{
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     rng::Rng,
     swim::JoinInitiator,
     time::{NEVER, next_tick},

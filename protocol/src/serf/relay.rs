@@ -5,7 +5,7 @@ use super::{
     Agent, Event, RngPurpose, SerfOutbox, Status, members::member_record, payloads::SerfMessage,
 };
 use crate::{
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     view::View,
 };
 

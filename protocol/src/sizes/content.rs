@@ -14,8 +14,8 @@
 use std::borrow::Cow;
 
 use crate::{
-    belief::{Interner, MemberId, PORT},
     config::Compat,
+    member::{Interner, MemberId, PORT},
     rng::folded_multiply,
     wire::{
         Accusation, Alive, MessageType, Ping, PushNodeState,

@@ -5,7 +5,7 @@ use std::{fmt::Debug, hash::Hash};
 
 use super::content::NodeInfo;
 use crate::{
-    belief::{Interner, MemberId},
+    member::{Interner, MemberId},
     rng::CounterRng,
 };
 

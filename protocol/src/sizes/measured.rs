@@ -16,7 +16,7 @@ use super::{
 /// Compressed lengths of packets and state lists for one delegate type.
 ///
 /// The lengths depend only on the members, so runs can share them across threads. Each key starts
-/// with the members' [`Interner::fingerprint`](crate::belief::Interner::fingerprint).
+/// with the members' [`Interner::fingerprint`](crate::member::Interner::fingerprint).
 #[derive(Debug, Default)]
 pub struct MeasuredLengths {
     /// Packet lengths, by shape.

@@ -22,8 +22,8 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 
 use crate::{
-    belief::{Belief, Interner, MemberId},
     config::Config,
+    member::{Interner, MemberId, MemberState},
     message::{Message, MessageKind, OutgoingPacket, Primary},
     wire::{Ack, UserHeader, compress, compress::MAX_INCOMPRESSIBLE, len as wire, lzw::Meter},
 };
@@ -64,18 +64,18 @@ impl<D: SharedDelegateData> Sizes<D> {
     pub fn message(&self, interner: &Interner, message: Message) -> u32 {
         match message.kind() {
             MessageKind::Alive => {
-                let belief = interner.belief(message.belief());
-                let meta_len = u32::from(interner.attributes(belief.attributes).meta_len);
-                let name = interner.name_len(belief.member);
-                wire::alive_len(belief.incarnation, interner.address_bytes(), meta_len, name)
+                let state = interner.state(message.state_id());
+                let meta_len = u32::from(interner.attributes(state.attributes).meta_len);
+                let name = interner.name_len(state.member);
+                wire::alive_len(state.incarnation, interner.address_bytes(), meta_len, name)
             }
             MessageKind::Suspect | MessageKind::Dead => {
-                let belief = interner.belief(message.belief());
+                let state = interner.state(message.state_id());
                 let (node, from) =
-                    (interner.name_len(belief.member), interner.name_len(message.from()));
-                wire::accusation_len(belief.incarnation, node, from)
+                    (interner.name_len(state.member), interner.name_len(message.from()));
+                wire::accusation_len(state.incarnation, node, from)
             }
-            MessageKind::User => wire::user_len(interner.user_message_len(message.belief().0)),
+            MessageKind::User => wire::user_len(interner.user_message_len(message.state_id().0)),
         }
     }
 
@@ -168,10 +168,10 @@ impl<D: SharedDelegateData> Sizes<D> {
 
     /// Returns the length in bytes of a member's record in a state list.
     #[inline]
-    pub fn state_entry(&self, interner: &Interner, belief: Belief) -> u32 {
-        let meta_len = u32::from(interner.attributes(belief.attributes).meta_len);
-        let name = interner.name_len(belief.member);
-        wire::push_node_state_len(belief.incarnation, interner.address_bytes(), meta_len, name)
+    pub fn state_entry(&self, interner: &Interner, state: MemberState) -> u32 {
+        let meta_len = u32::from(interner.attributes(state.attributes).meta_len);
+        let name = interner.name_len(state.member);
+        wire::push_node_state_len(state.incarnation, interner.address_bytes(), meta_len, name)
     }
 
     /// Returns the length in bytes of a push/pull message with `n` records totaling `records_len`

@@ -19,7 +19,7 @@ use super::{
     measured::MeasuredLengths,
 };
 use crate::{
-    belief::{Interner, MemberId},
+    member::{Interner, MemberId},
     message::{Message, MessageKind, Primary},
     rng::{CounterRng, Rng, RngKeys},
     wire::{Ack, MessageType, Nack, compound, len, lzw::Encoder},
@@ -172,7 +172,7 @@ impl<D: MessageData> Packets<D> {
         }
         if let (Primary::None, &[message]) = (primary, messages)
             && message.kind() == MessageKind::User
-            && let Some(class) = contents.delegates.standalone_class(message.belief().0)
+            && let Some(class) = contents.delegates.standalone_class(message.state_id().0)
         {
             return self.single_user_len(contents, class, raw);
         }
@@ -380,11 +380,11 @@ impl Claims {
         // The bits that are set in all incarnations, and in any.
         let (mut in_all, mut in_any) = (u32::MAX, 0);
         for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
-            let belief = interner.belief(message.belief());
-            (in_all, in_any) = (in_all & belief.incarnation, in_any | belief.incarnation);
-            names.add(belief.member);
+            let state = interner.state(message.state_id());
+            (in_all, in_any) = (in_all & state.incarnation, in_any | state.incarnation);
+            names.add(state.member);
             if message.kind() == MessageKind::Alive {
-                let len = u32::from(interner.attributes(belief.attributes).meta_len);
+                let len = u32::from(interner.attributes(state.attributes).meta_len);
                 (alive, meta, longest_meta) = (alive + 1, meta + len, len.max(longest_meta));
             } else {
                 names.add(message.from());

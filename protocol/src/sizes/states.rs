@@ -20,8 +20,8 @@ use super::{
     measured::MeasuredLengths,
 };
 use crate::{
-    belief::{AttributesId, Interner, MemberId},
     config::Compat,
+    member::{AttributesId, Interner, MemberId},
     rng::{Rng, RngKeys},
     wire::{len, lzw::Meter, message::PushPullHeader},
 };

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::{
-    belief::{AddressId, Attributes, BeliefId, Status},
     config::{Compat, Encryption, Label},
+    member::{AddressId, Attributes, MemberStateId, Status},
     rng::{CounterRng, Rng, RngKeys},
     wire::{
         MessageType, Nack, compound, compress::compressed_packet_len, lzw::Encoder,
@@ -50,10 +50,10 @@ pub(crate) fn cluster(
     n: u32,
     metas: &[u16],
     address_bytes: u8,
-) -> (Interner, Vec<BeliefId>) {
+) -> (Interner, Vec<MemberStateId>) {
     let mut interner = Interner::new(address_bytes);
     let mut rng = RngKeys::new(1).stream(0);
-    let beliefs = (0..n)
+    let states = (0..n)
         .map(|i| {
             let member = interner.add_member(&name(names, i, &mut rng));
             let meta_len = metas[i as usize % metas.len()];
@@ -61,7 +61,7 @@ pub(crate) fn cluster(
             let address = AddressId(i);
             let attributes = Attributes { address, meta, meta_len, protocol: 2 };
             let attributes = interner.intern_attributes(attributes);
-            interner.intern_belief(Belief {
+            interner.intern_state(MemberState {
                 member,
                 status: Status::Alive,
                 incarnation: 1,
@@ -69,7 +69,7 @@ pub(crate) fn cluster(
             })
         })
         .collect();
-    (interner, beliefs)
+    (interner, states)
 }
 
 pub(crate) fn node_info(interner: &Interner, member: MemberId) -> NodeInfo<'_> {
@@ -120,12 +120,13 @@ pub(crate) fn encoded<D: MessageData>(
         let mut part = Vec::new();
         if message.kind() == MessageKind::User {
             part.push(MessageType::User as u8);
-            let id = message.belief().0;
+            let id = message.state_id().0;
             if !user(id, &mut part) {
                 content::payload(id, interner.user_message_len(id), &mut part);
             }
         } else {
-            let Belief { member, incarnation, attributes, .. } = interner.belief(message.belief());
+            let MemberState { member, incarnation, attributes, .. } =
+                interner.state(message.state_id());
             if message.kind() == MessageKind::Alive {
                 let mut meta = Vec::new();
                 let attributes = interner.attributes(attributes);
@@ -154,10 +155,10 @@ pub(crate) fn encoded<D: MessageData>(
 /// Returns a random packet that is typical of crashes, joins and pauses.
 fn random_packet(
     interner: &mut Interner,
-    beliefs: &[BeliefId],
+    states: &[MemberStateId],
     rng: &mut CounterRng,
 ) -> (MemberId, Primary, Vec<Message>) {
-    let n = beliefs.len() as u32;
+    let n = states.len() as u32;
     let me = MemberId(rng.below(n));
     let mut member = |not: MemberId| MemberId((not.0 + 1 + rng.below(n - 1)) % n);
     let target = member(me);
@@ -198,8 +199,8 @@ fn random_packet(
         let kind = if kind_choice == 3 { rng.below(3) } else { kind_choice };
         messages.push(match kind {
             0 => {
-                let belief = interner.belief(beliefs[subject.index()]);
-                Message::alive(interner.intern_belief(Belief { incarnation, ..belief }))
+                let state = interner.state(states[subject.index()]);
+                Message::alive(interner.intern_state(MemberState { incarnation, ..state }))
             }
             1 => Message::suspect(
                 interner.intern_accusation(subject, Status::Suspect, incarnation),
@@ -227,12 +228,12 @@ fn packet_estimates_are_close_to_the_real_lengths() {
         (Names::Random, &[0], 4),
         (Names::Random, &[100], 16),
     ] {
-        let (mut interner, beliefs) = cluster(names, 200, metas, bytes);
+        let (mut interner, states) = cluster(names, 200, metas, bytes);
         let (mut sizes, mut encoder) = (Sizes::<()>::default(), Encoder::default());
         let mut rng = RngKeys::new(2).stream(1);
         let (mut errors, mut estimated, mut real) = (Vec::new(), 0, 0);
         while errors.len() < 2000 {
-            let (me, primary, messages) = random_packet(&mut interner, &beliefs, &mut rng);
+            let (me, primary, messages) = random_packet(&mut interner, &states, &mut rng);
             let packet = encoded::<()>(&interner, |_, _| false, me, primary, &messages);
             if packet.len() > 1400 {
                 continue;
@@ -261,11 +262,11 @@ fn packet_estimates_are_close_to_the_real_lengths() {
 /// Returns the uncompressed and compressed lengths of a shuffled state list.
 fn real_state(
     interner: &Interner,
-    beliefs: &[BeliefId],
+    states: &[MemberStateId],
     n: u32,
     rng: &mut CounterRng,
 ) -> (u64, u64) {
-    let mut order = beliefs.to_vec();
+    let mut order = states.to_vec();
     rng.shuffle(&mut order);
     let (mut bytes, mut meta, mut meter) = (Vec::new(), Vec::new(), Meter::default());
     PushPullHeader { nodes: n.into(), user_state_len: 0, join: false }
@@ -273,13 +274,13 @@ fn real_state(
     meter.feed(&bytes);
     let mut records_len = 0;
     for &id in &order[..n as usize] {
-        let belief = interner.belief(id);
-        let attributes = interner.attributes(belief.attributes);
+        let state = interner.state(id);
+        let attributes = interner.attributes(state.attributes);
         content::meta(attributes.meta, attributes.meta_len, &mut meta);
         bytes.clear();
         content::node_state(
-            node_info(interner, belief.member),
-            belief.incarnation,
+            node_info(interner, state.member),
+            state.incarnation,
             &meta,
             &mut bytes,
         );
@@ -295,12 +296,12 @@ fn state_list_estimates_are_close_to_the_real_lengths() {
     for names in [Names::Regular, Names::Hosts, Names::Random] {
         for metas in [&[0][..], &[8], &[32], &[256], &[0, 256], &[8, 8, 8, 300]] {
             for n in [3, 10, 32, 100, 1000, 10_000] {
-                let (interner, beliefs) = cluster(names, n, metas, 16);
+                let (interner, states) = cluster(names, n, metas, 16);
                 let mut sizes = Sizes::<()>::default();
                 let mut rng = RngKeys::new(3).stream(n.into());
                 let (mut estimated, mut real) = (0, 0);
                 for _ in 0..(1000 / n).clamp(1, 20) {
-                    let (records_len, exact) = real_state(&interner, &beliefs, n, &mut rng);
+                    let (records_len, exact) = real_state(&interner, &states, n, &mut rng);
                     estimated += sizes.state(plain(&interner), &config, n, records_len, None);
                     real += exact;
                 }
@@ -320,13 +321,13 @@ fn partial_list_estimates_are_close_to_the_real_lengths() {
     for (names, metas) in
         [(Names::Long, &[0][..]), (Names::Hosts, &[0, 100]), (Names::Random, &[32])]
     {
-        let (interner, beliefs) = cluster(names, 300, metas, 4);
+        let (interner, states) = cluster(names, 300, metas, 4);
         let mut sizes = Sizes::<()>::default();
         let mut rng = RngKeys::new(4).stream(0);
         for n in [1, 3, 10, 50, 200] {
             let (mut estimated, mut real) = (0, 0);
             for _ in 0..100 {
-                let (records_len, exact) = real_state(&interner, &beliefs, n, &mut rng);
+                let (records_len, exact) = real_state(&interner, &states, n, &mut rng);
                 estimated += sizes.state(plain(&interner), &config, n, records_len, None);
                 real += exact;
             }
@@ -345,9 +346,9 @@ fn join_sizes_match_a_measured_cluster() {
     let mut config = Config::lan();
     for (compression, least, most) in [(false, 3028, 3298), (true, 951, 990)] {
         config.enable_compression = compression;
-        let (interner, beliefs) = cluster(Names::Regular, 36, &[8], 16);
+        let (interner, states) = cluster(Names::Regular, 36, &[8], 16);
         let mut sizes = Sizes::<()>::default();
-        let entry = u64::from(sizes.state_entry(&interner, interner.belief(beliefs[0])));
+        let entry = u64::from(sizes.state_entry(&interner, interner.state(states[0])));
         let mut both = |n: u32| {
             sizes.state(plain(&interner), &config, 1, entry, None)
                 + sizes.state(plain(&interner), &config, n, u64::from(n) * entry, None)
@@ -460,10 +461,10 @@ fn extreme_packets_have_a_valid_length() {
 #[test]
 fn estimates_do_not_depend_on_earlier_calls() {
     let config = Config::lan();
-    let (mut interner, beliefs) = cluster(Names::Hosts, 50, &[8], 16);
+    let (mut interner, states) = cluster(Names::Hosts, 50, &[8], 16);
     let mut rng = RngKeys::new(5).stream(0);
     let packets: Vec<_> =
-        (0..300).map(|_| random_packet(&mut interner, &beliefs, &mut rng)).collect();
+        (0..300).map(|_| random_packet(&mut interner, &states, &mut rng)).collect();
     let (mut forward, mut backward) = (Sizes::<()>::default(), Sizes::<()>::default());
     forward.state(plain(&interner), &config, 50, 5000, None);
     let lens: Vec<u32> = packets

@@ -7,8 +7,8 @@ use std::fmt::Arguments;
 
 use super::{Node, World, probe::Phase};
 use crate::{
-    belief::{MemberId, Status},
     config::Config,
+    member::{MemberId, Status},
     message::MessageKind,
     sizes::SharedDelegateData,
     time::NEVER,
@@ -79,8 +79,8 @@ impl Node {
         let (mut suspects, mut gone, mut bytes) = (0, 0, 0);
         for &member in members {
             let Some(id) = view.get(member) else { continue };
-            let belief = world.interner.belief(id);
-            let (about, status) = (belief.member, belief.status);
+            let state = world.interner.state(id);
+            let (about, status) = (state.member, state.status);
             ensure(about == member, format_args!("the record of {member:?} is about {about:?}"))?;
             let kept = self.status(member);
             ensure(kept == status, format_args!("{member:?} is {status:?}, kept as {kept:?}"))?;
@@ -91,7 +91,7 @@ impl Node {
             ensure(is_findable, format_args!("the filter lacks {member:?}, which is {status:?}"))?;
             suspects += u32::from(status == Status::Suspect);
             gone += u32::from(status.is_dead_or_left());
-            bytes += u64::from(world.sizes.state_entry(&world.interner, belief));
+            bytes += u64::from(world.sizes.state_entry(&world.interner, state));
         }
         let knows_itself = members.contains(&self.me()) || self.has_left;
         ensure(knows_itself, format_args!("the node does not know itself"))?;
@@ -110,7 +110,7 @@ impl Node {
         let broadcasts = self.queue.items().map(|(_, item)| item.message);
         let mut about: Vec<MemberId> = broadcasts
             .filter(|message| message.kind() != MessageKind::User)
-            .map(|message| world.interner.belief(message.belief()).member)
+            .map(|message| world.interner.state(message.state_id()).member)
             .collect();
         let (found, kept) = (about.len(), self.queue.len());
         ensure(found == kept as usize, format_args!("{found} broadcasts, {kept} counted"))?;

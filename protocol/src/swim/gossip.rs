@@ -3,8 +3,8 @@
 
 use super::{DelegateBudget, Env, Node, Outbox, RngPurpose, probe::Candidates};
 use crate::{
-    belief::{AddressId, MemberId},
     formulas,
+    member::{AddressId, MemberId},
     message::{Message, OutgoingPacket, Packet, Primary, Purpose},
     queue::Budget,
     rng::Rng,

@@ -6,8 +6,8 @@ use super::{
     timeouts::StageTimeout,
 };
 use crate::{
-    belief::{Belief, BeliefId, Interner, MemberId, Status},
     formulas,
+    member::{Interner, MemberId, MemberState, MemberStateId, Status},
     message::{Message, MessageKind},
     prefetch::prefetch_all,
     queue::{BroadcastName, Notify},
@@ -29,14 +29,14 @@ pub(super) enum Origin {
 /// `held` is the node's state for the message's subject, or `None` if the node does not know that
 /// member. The check is conservative: it may return `false` for a message that has no effect.
 #[inline]
-pub fn is_redundant(interner: &Interner, held: Option<BeliefId>, message: Message) -> bool {
+pub fn is_redundant(interner: &Interner, held: Option<MemberStateId>, message: Message) -> bool {
     let kind = message.kind();
     match held {
         _ if kind == MessageKind::User => false,
         // By far the most frequent case.
-        Some(held) if held == message.belief() => kind == MessageKind::Alive,
+        Some(held) if held == message.state_id() => kind == MessageKind::Alive,
         Some(held) => {
-            let (record, claim) = (interner.belief(held), interner.belief(message.belief()));
+            let (record, claim) = (interner.state(held), interner.state(message.state_id()));
             if kind == MessageKind::Alive {
                 claim.attributes == record.attributes && claim.incarnation <= record.incarnation
             } else {
@@ -88,7 +88,7 @@ impl Node {
             let is_next = |message: &&Message| (message.kind() == MessageKind::Alive) == are_alive;
             for &message in messages.iter().rev().filter(is_next) {
                 if message.kind() != MessageKind::User {
-                    let member = interner.belief(message.belief()).member;
+                    let member = interner.state(message.state_id()).member;
                     if is_redundant(interner, env.view.get(member), message)
                         && !with_alive_news.may_have(member)
                     {
@@ -117,14 +117,16 @@ impl Node {
     ) {
         match message.kind() {
             MessageKind::Alive => {
-                self.alive_node(env, message.belief(), Origin::Received(Via::Packet));
+                self.alive_node(env, message.state_id(), Origin::Received(Via::Packet));
             }
             MessageKind::Suspect => {
-                self.suspect_node(env, message.belief(), message.from(), Via::Packet);
+                self.suspect_node(env, message.state_id(), message.from(), Via::Packet);
             }
-            MessageKind::Dead => self.dead_node(env, message.belief(), message.from(), Via::Packet),
+            MessageKind::Dead => {
+                self.dead_node(env, message.state_id(), message.from(), Via::Packet);
+            }
             MessageKind::User => {
-                env.out.emit(Event::UserMessage { message_id: message.belief().0 });
+                env.out.emit(Event::UserMessage { message_id: message.state_id().0 });
             }
         }
     }
@@ -136,10 +138,10 @@ impl Node {
     pub(super) fn alive_node<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
-        claim: BeliefId,
+        claim: MemberStateId,
         origin: Origin,
     ) {
-        let a = env.world.interner.belief(claim);
+        let a = env.world.interner.state(claim);
         // By far the most frequent case: the message equals the record.
         let old = env.view.get(a.member);
         if old == Some(claim) && matches!(origin, Origin::Received(_)) {
@@ -151,9 +153,9 @@ impl Node {
         {
             return;
         }
-        let old_record = old.map(|id| env.world.interner.belief(id));
+        let old_record = old.map(|id| env.world.interner.state(id));
         let record = old_record.unwrap_or_else(|| self.insert_record(env, a));
-        let address = |b: Belief| env.world.interner.attributes(b.attributes).address;
+        let address = |b: MemberState| env.world.interner.attributes(b.attributes).address;
         let mut is_reclaimed = false;
         if address(a) != address(record) {
             is_reclaimed = record.status == Status::Left
@@ -203,14 +205,18 @@ impl Node {
 
     /// Inserts a new member as dead at incarnation 0, for the alive message to overwrite. If the
     /// message also has incarnation 0, the member stays dead (memberlist S22).
-    fn insert_record<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>, a: Belief) -> Belief {
+    fn insert_record<V: View, O: Outbox>(
+        &mut self,
+        env: &mut Env<'_, V, O>,
+        a: MemberState,
+    ) -> MemberState {
         let mut rng = self.rng(env, RngPurpose::Order);
         self.order.insert(a.member, &mut rng);
         self.order_draws = rng.drawn() as u32;
-        let record = Belief { status: Status::Dead, incarnation: 0, ..a };
+        let record = MemberState { status: Status::Dead, incarnation: 0, ..a };
         self.state_bytes += u64::from(env.world.sizes.state_entry(&env.world.interner, record));
         if a.incarnation == 0 {
-            let id = env.world.interner.intern_belief(record);
+            let id = env.world.interner.intern_state(record);
             env.view.set(a.member, id);
             self.non_alive.set_dead_or_left(&env.world.timeouts, a.member, None, Status::Dead);
             self.non_alive_filter.insert(a.member);
@@ -232,16 +238,16 @@ impl Node {
     pub(super) fn suspect_node<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
-        claim: BeliefId,
+        claim: MemberStateId,
         from: MemberId,
         via: Via,
     ) {
-        let s = env.world.interner.belief(claim);
+        let s = env.world.interner.state(claim);
         if self.ignores_accuser(s.member, from) {
             return;
         }
         let Some(old) = env.view.get(s.member) else { return };
-        let record = env.world.interner.belief(old);
+        let record = env.world.interner.state(old);
         if s.incarnation < record.incarnation {
             return;
         }
@@ -261,7 +267,7 @@ impl Node {
             return;
         }
         self.broadcast(env, BroadcastName::Member(s.member), message, Notify::None);
-        let new = Belief { status: Status::Suspect, incarnation: s.incarnation, ..record };
+        let new = MemberState { status: Status::Suspect, incarnation: s.incarnation, ..record };
         let new = env.world.interner.intern_accepted(claim, new);
         let limits = formulas::suspicion_limits(env.config, self.order.len());
         let stage = env.world.timeouts.first_stage(limits);
@@ -279,16 +285,16 @@ impl Node {
     pub(super) fn dead_node<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
-        claim: BeliefId,
+        claim: MemberStateId,
         from: MemberId,
         via: Via,
     ) {
-        let d = env.world.interner.belief(claim);
+        let d = env.world.interner.state(claim);
         if self.status(d.member).is_dead_or_left() {
             return;
         }
         let Some(old) = env.view.get(d.member) else { return };
-        let record = env.world.interner.belief(old);
+        let record = env.world.interner.state(old);
         if d.incarnation < record.incarnation {
             return;
         }
@@ -307,7 +313,7 @@ impl Node {
         let notify = if about_self { Notify::Call(LEAVE) } else { Notify::None };
         self.broadcast(env, BroadcastName::Member(d.member), Message::dead(claim, from), notify);
         let status = if from == d.member { Status::Left } else { Status::Dead };
-        let new = Belief { status, incarnation: d.incarnation, ..record };
+        let new = MemberState { status, incarnation: d.incarnation, ..record };
         let new = env.world.interner.intern_accepted(claim, new);
         self.non_alive.set_dead_or_left(&env.world.timeouts, d.member, Some(env.now), status);
         self.non_alive_filter.insert(d.member);
@@ -330,9 +336,9 @@ impl Node {
             self.incarnation = accused_incarnation.wrapping_add(1);
         }
         let Some(old) = env.view.get(me) else { return };
-        let record = env.world.interner.belief(old);
-        let new = Belief { incarnation: self.incarnation, ..record };
-        let new = env.world.interner.intern_belief(new);
+        let record = env.world.interner.state(old);
+        let new = MemberState { incarnation: self.incarnation, ..record };
+        let new = env.world.interner.intern_state(new);
         env.out.emit(Event::Refuted { incarnation: self.incarnation, message, held: old });
         self.update_record(env, Some(old), new, me, Via::Own);
         self.apply_health(env, 1);
@@ -346,7 +352,7 @@ impl Node {
             self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
         let (member, since) = (suspicion.member, suspicion.since());
         let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
-        let record = env.world.interner.belief(env.view.get(member).expect("a suspect is known"));
+        let record = env.world.interner.state(env.view.get(member).expect("a suspect is known"));
         env.out.emit(Event::SuspicionExpired { member, confirmations, expected, since });
         let claim = env.world.interner.intern_accusation(member, Status::Dead, record.incarnation);
         self.dead_node(env, claim, self.me(), Via::Own);
@@ -356,26 +362,26 @@ impl Node {
     pub(super) fn update_record<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
-        old: Option<BeliefId>,
-        new: BeliefId,
+        old: Option<MemberStateId>,
+        new: MemberStateId,
         from: MemberId,
         via: Via,
     ) {
         let interner = &env.world.interner;
-        let belief = interner.belief(new);
+        let state = interner.state(new);
         // `insert_record` has added the length of a new record with incarnation 0.
-        let inserted = Belief { incarnation: 0, ..belief };
-        let before = old.map_or(inserted, |old| interner.belief(old));
-        if (before.incarnation, before.attributes) != (belief.incarnation, belief.attributes) {
-            self.state_bytes += u64::from(env.world.sizes.state_entry(interner, belief));
+        let inserted = MemberState { incarnation: 0, ..state };
+        let before = old.map_or(inserted, |old| interner.state(old));
+        if (before.incarnation, before.attributes) != (state.incarnation, state.attributes) {
+            self.state_bytes += u64::from(env.world.sizes.state_entry(interner, state));
             self.state_bytes -= u64::from(env.world.sizes.state_entry(interner, before));
         }
-        if belief.member == self.me() {
-            self.identity.attributes = belief.attributes;
-            self.address = interner.attributes(belief.attributes).address;
+        if state.member == self.me() {
+            self.identity.attributes = state.attributes;
+            self.address = interner.attributes(state.attributes).address;
         }
-        env.view.set(belief.member, new);
-        env.out.emit(Event::BeliefChanged { member: belief.member, old, new, from, via });
+        env.view.set(state.member, new);
+        env.out.emit(Event::StateChanged { member: state.member, old, new, from, via });
     }
 
     /// Removes a reaped member's record.
@@ -385,8 +391,8 @@ impl Node {
         member: MemberId,
     ) {
         if let Some(old) = env.view.get(member) {
-            let belief = env.world.interner.belief(old);
-            self.state_bytes -= u64::from(env.world.sizes.state_entry(&env.world.interner, belief));
+            let state = env.world.interner.state(old);
+            self.state_bytes -= u64::from(env.world.sizes.state_entry(&env.world.interner, state));
             env.view.forget(member);
             env.out.emit(Event::Reaped { member, old });
         }

@@ -7,8 +7,8 @@
 
 use super::{Node, probe::Probe};
 use crate::{
-    belief::{BeliefId, Interner},
     config::Config,
+    member::{Interner, MemberStateId},
     time::{NEVER, Time},
 };
 
@@ -54,16 +54,16 @@ impl Node {
         config: &Config,
         interner: &Interner,
         idle: IdleProbe,
-        awaiting_ack: Option<BeliefId>,
+        awaiting_ack: Option<MemberStateId>,
     ) {
         self.next_probe_tick = idle.next_tick;
         self.cursor = idle.cursor;
         self.sequence = idle.sequence;
         if let Some(id) = awaiting_ack {
-            let belief = interner.belief(id);
-            let address = interner.attributes(belief.attributes).address;
+            let state = interner.state(id);
+            let address = interner.attributes(state.attributes).address;
             let sent = idle.next_tick - config.probe_interval;
-            let (target, score) = (belief.member, 0);
+            let (target, score) = (state.member, 0);
             self.probe = Probe::started(config, sent, score, idle.sequence, target, id, address);
         }
         self.find_next_wake();

@@ -10,8 +10,8 @@
 
 use super::{World, probe::ProbeEnd};
 use crate::{
-    belief::{AddressId, BeliefId, MemberId, Status},
     config::RejectReason,
+    member::{AddressId, MemberId, MemberStateId, Status},
     message::{Message, Packet},
     sizes::SharedDelegateData,
     time::{Nanos, Time},
@@ -213,13 +213,13 @@ impl<M> StreamAction<M> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A member's record changed.
-    BeliefChanged {
+    StateChanged {
         /// The member whose record changed.
         member: MemberId,
         /// The previous state, or `None` if the member was unknown.
-        old: Option<BeliefId>,
+        old: Option<MemberStateId>,
         /// The new state.
-        new: BeliefId,
+        new: MemberStateId,
         /// The member whose claim caused the change: the reporter of a suspicion or death, or the
         /// member itself.
         from: MemberId,
@@ -231,7 +231,7 @@ pub enum Event {
         /// The reaped member.
         member: MemberId,
         /// The member's last state.
-        old: BeliefId,
+        old: MemberStateId,
     },
     /// Another member confirmed a suspicion.
     Confirmed {
@@ -275,7 +275,7 @@ pub enum Event {
         /// The refuted message.
         message: Message,
         /// The node's own state before the refutation.
-        held: BeliefId,
+        held: MemberStateId,
     },
     /// The node rejected an alive message because it knows the member at a different address.
     Conflict {
@@ -284,12 +284,12 @@ pub enum Event {
         /// The address in the message.
         claimed: AddressId,
         /// The existing record, which is unchanged.
-        held: BeliefId,
+        held: MemberStateId,
     },
     /// A node at a different address reclaimed the name of a member that had died or left.
     Reclaimed {
         /// The previous record.
-        held: BeliefId,
+        held: MemberStateId,
         /// The new address.
         to: AddressId,
     },

@@ -4,8 +4,8 @@
 
 use super::{Env, Event, Identity, Node, Outbox, RngPurpose, Via, handlers::Origin};
 use crate::{
-    belief::{AttributesId, Belief, MemberId, Status},
     config::Config,
+    member::{AttributesId, MemberId, MemberState, Status},
     order::MemberOrder,
     queue::Notify,
     rng::Rng,
@@ -70,13 +70,13 @@ impl Node {
         let mut node = Self::blank(identity);
         node.incarnation = incarnation;
         node.address = env.world.interner.attributes(identity.attributes).address;
-        let belief = Belief {
+        let state = MemberState {
             member: identity.me,
             status: Status::Alive,
             incarnation,
             attributes: identity.attributes,
         };
-        let claim = env.world.interner.intern_belief(belief);
+        let claim = env.world.interner.intern_state(state);
         node.alive_node(env, claim, Origin::Own(Notify::None));
         node.start_tickers(env.config, env.now, start.ticker_age);
         node.start_push_pull(env);
@@ -176,7 +176,7 @@ impl Node {
         self.has_left = true;
         let me = self.me();
         if let Some(own) = env.view.get(me) {
-            let incarnation = env.world.interner.belief(own).incarnation;
+            let incarnation = env.world.interner.state(own).incarnation;
             let claim = env.world.interner.intern_accusation(me, Status::Dead, incarnation);
             self.dead_node(env, claim, me, Via::Own);
         }
@@ -196,13 +196,13 @@ impl Node {
         timeout: Nanos,
     ) {
         self.incarnation = self.incarnation.wrapping_add(1);
-        let belief = Belief {
+        let state = MemberState {
             member: self.me(),
             status: Status::Alive,
             incarnation: self.incarnation,
             attributes,
         };
-        let claim = env.world.interner.intern_belief(belief);
+        let claim = env.world.interner.intern_state(state);
         self.alive_node(env, claim, Origin::Own(Notify::Call(UPDATE)));
         // If this broadcast replaced an earlier call's broadcast, that call returns now.
         let [_, is_finished] = self.take_finished();

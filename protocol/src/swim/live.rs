@@ -9,7 +9,7 @@ impl Node {
         live.members.insert(self.identity.me.0);
         live.attributes.insert(self.identity.attributes.0);
         for member in (0..self.order.len()).map(|position| self.order.at(position)) {
-            view.get(member).into_iter().for_each(|belief| live.beliefs.insert(belief.0));
+            view.get(member).into_iter().for_each(|state| live.states.insert(state.0));
         }
         self.queue.mark_live(live);
         self.waiting_messages().for_each(|message| message.mark_live(live));

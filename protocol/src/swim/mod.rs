@@ -23,9 +23,9 @@ mod timeouts;
 use std::collections::VecDeque;
 
 use crate::{
-    belief::{AddressId, AttributesId, BeliefId, Interner, MemberId, Status},
     config::Config,
     formulas,
+    member::{AddressId, AttributesId, Interner, MemberId, MemberStateId, Status},
     message::{Message, MessageKind, Packet, Primary},
     order::MemberOrder,
     prefetch::{prefetch, prefetch_end},
@@ -75,7 +75,7 @@ struct Scratch {
     news: Vec<Message>,
     selected: Vec<MemberId>,
     shuffle: Vec<MemberId>,
-    differences: Vec<(MemberId, BeliefId)>,
+    differences: Vec<(MemberId, MemberStateId)>,
 }
 
 impl<D: SharedDelegateData> World<D> {

@@ -15,8 +15,8 @@ use super::{
     timeouts::{Stage, Timeouts},
 };
 use crate::{
-    belief::{MemberId, Status},
     intern::LiveIds,
+    member::{MemberId, Status},
     prefetch::prefetch_all,
     table::{Table, TableRecord},
     time::{NEVER, Nanos, Time},

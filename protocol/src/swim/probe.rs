@@ -19,9 +19,9 @@ use super::{
     StreamEvent, StreamKind, StreamMessage, Via, non_alive::NonAliveMember,
 };
 use crate::{
-    belief::{AddressId, BeliefId, MemberId, Status},
     config::{Compat, Config},
     intern::LiveIds,
+    member::{AddressId, MemberId, MemberStateId, Status},
     message::{Message, OutgoingPacket, Primary},
     order::MemberOrder,
     rng::Rng,
@@ -78,7 +78,7 @@ pub(super) struct Probe {
     target: MemberId,
     address: AddressId,
     /// The target's state when the ping was sent.
-    belief: BeliefId,
+    state: MemberStateId,
     /// Number of intermediaries, each of which should send an ack or a nack.
     expected_nacks: u32,
     /// Number of nacks received.
@@ -128,7 +128,7 @@ impl Probe {
         score: u32,
         seq: u32,
         target: MemberId,
-        belief: BeliefId,
+        state: MemberStateId,
         address: AddressId,
     ) -> Self {
         Self {
@@ -136,7 +136,7 @@ impl Probe {
             seq,
             target,
             address,
-            belief,
+            state,
             sent,
             direct_deadline: sent + config.probe_timeout_at(score),
             deadline: sent + config.probe_interval * u64::from(score + 1),
@@ -233,7 +233,7 @@ impl Node {
             self.send_with_piggyback(env, address, primary);
         } else {
             // Lifeguard's Buddy System: notify the suspect so that it can refute immediately.
-            let incarnation = env.world.interner.belief(id).incarnation;
+            let incarnation = env.world.interner.state(id).incarnation;
             let accusation =
                 env.world.interner.intern_accusation(target, Status::Suspect, incarnation);
             let messages = [Message::suspect(accusation, self.me())];
@@ -372,8 +372,8 @@ impl Node {
         if token != 0 {
             env.out.emit(Event::StreamPingFailed { token, why: StreamError::TimedOut });
         }
-        let Probe { target, belief, expected_nacks, nacks, .. } = self.probe;
-        let incarnation = env.world.interner.belief(belief).incarnation;
+        let Probe { target, state, expected_nacks, nacks, .. } = self.probe;
+        let incarnation = env.world.interner.state(state).incarnation;
         let delta =
             if expected_nacks > 0 { expected_nacks.saturating_sub(nacks) as i32 } else { 1 };
         let accusation = env.world.interner.intern_accusation(target, Status::Suspect, incarnation);
@@ -558,7 +558,7 @@ impl Node {
     /// Adds the IDs that the current probe and the indirect probes refer to.
     pub(super) fn mark_probes_live(&self, live: &mut LiveIds) {
         if self.probe.phase != Phase::Idle {
-            live.beliefs.insert(self.probe.belief.0);
+            live.states.insert(self.probe.state.0);
         }
         self.relayed_pings.iter().for_each(|ping| live.addresses.insert(ping.reply_to.0));
     }

@@ -6,9 +6,9 @@ use super::{
     StreamError, StreamEvent, StreamKind, StreamMessage, Via, handlers::Origin, probe::Candidates,
 };
 use crate::{
-    belief::{AddressId, MemberId, Status},
     formulas,
     intern::LiveIds,
+    member::{AddressId, MemberId, Status},
     message::{Message, OutgoingPacket, Primary},
     rng::Rng,
     sizes::Contents,
@@ -95,7 +95,7 @@ fn refuses_merge<V: View, O: Outbox>(env: &mut Env<'_, V, O>, theirs: PushPullSt
     }
     let mut differences = Vec::new();
     env.view.differences(theirs, &mut std::iter::empty(), &mut differences);
-    differences.retain(|(_, id)| env.world.interner.belief(*id).status != Status::Left);
+    differences.retain(|(_, id)| env.world.interner.state(*id).status != Status::Left);
     let members: Vec<MemberId> = differences.iter().map(|(member, _)| *member).collect();
     let Some((member, why)) = env.out.refusal(&members) else { return false };
     env.out.emit(Event::MergeRefused { member, why });
@@ -417,8 +417,8 @@ impl Node {
         let mut suspects = self.non_alive.suspected_members().into_iter();
         env.view.differences(theirs, &mut suspects, &mut differences);
         for &(member, id) in &differences {
-            let belief = env.world.interner.belief(id);
-            let claimed = match belief.status {
+            let state = env.world.interner.state(id);
+            let claimed = match state.status {
                 Status::Alive => {
                     self.alive_node(env, id, Origin::Received(Via::PushPull));
                     continue;
@@ -426,7 +426,7 @@ impl Node {
                 Status::Left => Status::Dead,
                 Status::Dead | Status::Suspect => Status::Suspect,
             };
-            let claim = env.world.interner.intern_accusation(member, claimed, belief.incarnation);
+            let claim = env.world.interner.intern_accusation(member, claimed, state.incarnation);
             if claimed == Status::Dead {
                 self.dead_node(env, claim, member, Via::PushPull);
             } else {

@@ -5,9 +5,9 @@ use std::collections::{BTreeSet, VecDeque};
 
 use wavetank_protocol::{
     NEVER, Quirks, Time,
-    belief::{AddressId, Attributes, Belief, Interner, MemberId, Status},
     config::Config,
     formulas,
+    member::{AddressId, Attributes, Interner, MemberId, MemberState, Status},
     message::{Envelope, Message, Packet, Primary, Purpose},
     queue::{BroadcastName, BroadcastQueue, Budget, Notify},
     rng::RngKeys,
@@ -127,24 +127,25 @@ struct Cluster {
 impl Cluster {
     fn new(config: Config) -> Self {
         let mut world = World::<States>::new(Interner::new(4), RngKeys::new(1));
-        let beliefs: Vec<_> = (0..NODES)
+        let states: Vec<_> = (0..NODES)
             .map(|i| {
                 let member = world.interner.add_member(&format!("node-{i}"));
                 let attributes =
                     Attributes { address: AddressId(i), meta: 0, meta_len: 0, protocol: 2 };
                 let attributes = world.interner.intern_attributes(attributes);
-                let belief = Belief { member, status: Status::Alive, incarnation: 1, attributes };
-                (attributes, world.interner.intern_belief(belief))
+                let state =
+                    MemberState { member, status: Status::Alive, incarnation: 1, attributes };
+                (attributes, world.interner.intern_state(state))
             })
             .collect();
-        let table = PlainTable::of(beliefs.iter().map(|b| b.1).collect());
-        let nodes = beliefs.iter().map(|_| (None, table.clone(), Program::default())).collect();
+        let table = PlainTable::of(states.iter().map(|b| b.1).collect());
+        let nodes = states.iter().map(|_| (None, table.clone(), Program::default())).collect();
         let (push_pull_states, sent, streams) = Default::default();
         let mut cluster =
             Self { now: Time::ZERO, config, world, push_pull_states, nodes, sent, streams };
         let start =
             ConvergedStart { ticker_age: 0, members: NODES, state_bytes: 0, cluster_age: None };
-        for (i, (attributes, _)) in (0..).zip(beliefs) {
+        for (i, (attributes, _)) in (0..).zip(states) {
             let identity = Identity { me: MemberId(i), attributes, rng_stream: i };
             cluster.call(i, |node, env| *node = Some(Node::converged(env, identity, start)));
         }

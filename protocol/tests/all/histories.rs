@@ -13,9 +13,9 @@ use common::{LoneNode, ME};
 use proptest::prelude::*;
 use wavetank_protocol::{
     Compat, NEVER, Nanos, Quirks,
-    belief::{AddressId, Belief, BeliefId, MemberId, Status},
     config::Config,
     formulas,
+    member::{AddressId, MemberId, MemberState, MemberStateId, Status},
     message::{Message, Primary},
     queue::{BroadcastName, Notify},
     swim::{Event, Input, JoinInitiator, StreamAction, StreamError, StreamEvent, StreamMessage},
@@ -214,7 +214,7 @@ impl History {
 
     /// Builds another node's push/pull state from these claims.
     fn list(&mut self, claims: &[Claim]) -> StreamMessage {
-        let mut states: Vec<BeliefId> = Vec::new();
+        let mut states: Vec<MemberStateId> = Vec::new();
         for c in claims {
             let status = [Status::Alive, Status::Suspect, Status::Dead, Status::Left]
                 [usize::from(c.kind) % 4];
@@ -380,9 +380,9 @@ impl History {
         }
         assert!(lone.node.handoff_depth() <= 2 * lone.config.handoff_queue_depth as usize);
         for (_, event) in &lone.out.events[self.checked..] {
-            if let Event::BeliefChanged { old, new, from, .. } = event {
-                let old = old.map(|id| lone.world.interner.belief(id));
-                let new = lone.world.interner.belief(*new);
+            if let Event::StateChanged { old, new, from, .. } = event {
+                let old = old.map(|id| lone.world.interner.state(id));
+                let new = lone.world.interner.state(*new);
                 if let Err(why) = possible(lone, old, new, *from) {
                     panic!("{why}: {old:?} to {new:?} by {from:?}");
                 }
@@ -399,15 +399,15 @@ impl History {
 /// Checks that a record change is a valid transition (memberlist 6.5).
 fn possible(
     lone: &LoneNode,
-    old: Option<Belief>,
-    new: Belief,
+    old: Option<MemberState>,
+    new: MemberState,
     from: MemberId,
 ) -> Result<(), &'static str> {
     use Status::{Alive, Dead, Left, Suspect};
     let Some(old) = old else {
         return if new.status == Alive { Ok(()) } else { Err("a new member must be alive") };
     };
-    let address = |b: Belief| lone.world.interner.attributes(b.attributes).address;
+    let address = |b: MemberState| lone.world.interner.attributes(b.attributes).address;
     let moved = address(old) != address(new);
     if new.member == ME {
         // Refuting a message with the maximum incarnation wraps the node's own incarnation to 0.
@@ -476,8 +476,8 @@ fn random_histories_cover_every_kind_of_event() {
         let interner = &history.lone.world.interner;
         for event in history.lone.events() {
             let name = match event {
-                Event::BeliefChanged { old: Some(old), new, .. } => {
-                    let (old, new) = (interner.belief(*old), interner.belief(*new));
+                Event::StateChanged { old: Some(old), new, .. } => {
+                    let (old, new) = (interner.state(*old), interner.state(*new));
                     let moved = interner.attributes(old.attributes).address
                         != interner.attributes(new.attributes).address;
                     let how = match (moved, new.incarnation < old.incarnation) {
@@ -542,7 +542,7 @@ mod planted {
         let mut lone = LoneNode::converged(Config::lan(), 3, 3);
         let [old, new] = [old, new].map(|(status, incarnation, address)| {
             let id = lone.state(member, status, incarnation, address, 0);
-            lone.world.interner.belief(id)
+            lone.world.interner.state(id)
         });
         possible(&lone, Some(old), new, MemberId(from)).is_ok()
     }

@@ -4,8 +4,8 @@ use crate::common;
 
 use common::{LoneNode, ME, SentPacket};
 use wavetank_protocol::{
-    belief::{MemberId, Status},
     config::Config,
+    member::{MemberId, Status},
     message::{Message, MessageKind, Primary},
     swim::{Event, Input, StreamEvent, StreamMessage},
     time::{MILLISECOND, SECOND},
@@ -21,7 +21,7 @@ fn queued(lone: &LoneNode, kind: MessageKind) -> usize {
 
 /// Returns all sent messages about a member.
 fn sent(lone: &LoneNode, member: u32) -> Vec<Message> {
-    let about = |m: &&Message| lone.world.interner.belief(m.belief()).member == MemberId(member);
+    let about = |m: &&Message| lone.world.interner.state(m.state_id()).member == MemberId(member);
     let all = lone.out.sent.iter().flat_map(|packet| packet.messages.iter());
     all.filter(|m| m.kind() != MessageKind::User).filter(about).copied().collect()
 }
@@ -65,7 +65,7 @@ fn s11_piggyback_and_gossip_share_the_budget() {
     let mut lone = LoneNode::converged(config(), 8, 0);
     let dead = lone.dead(1, 1, 2);
     lone.receive(dead);
-    let reply_to = wavetank_protocol::belief::AddressId(3);
+    let reply_to = wavetank_protocol::member::AddressId(3);
     lone.packet(3, Primary::Ping { seq: 1, target: ME, reply_to }, &[]);
     lone.run_for(5 * SECOND);
     let acks = lone.out.sent.iter().filter(|packet| packet.primary != Primary::None).count();
@@ -83,7 +83,7 @@ fn s12_messages_are_handled_in_reverse_with_alive_messages_first() {
     let told: Vec<_> = lone
         .events()
         .filter_map(|e| match e {
-            Event::BeliefChanged { member, from, .. } | Event::Confirmed { member, from } => {
+            Event::StateChanged { member, from, .. } | Event::Confirmed { member, from } => {
                 Some((member.0, from.0))
             }
             _ => None,
@@ -105,7 +105,7 @@ fn s14_a_refutation_is_queued_alongside_an_update() {
     let incarnations: Vec<u32> = lone
         .queue()
         .iter()
-        .map(|(_, i)| lone.world.interner.belief(i.message.belief()).incarnation)
+        .map(|(_, i)| lone.world.interner.state(i.message.state_id()).incarnation)
         .collect();
     assert_eq!(incarnations, [4, 2]);
     lone.audit().unwrap();
@@ -249,7 +249,7 @@ fn s13_a_packet_may_exceed_the_size_limit_by_its_header() {
         let message = lone.dead(member, 1, member);
         lone.receive(message);
     }
-    let reply_to = wavetank_protocol::belief::AddressId(3);
+    let reply_to = wavetank_protocol::member::AddressId(3);
     lone.packet(3, Primary::Ping { seq: 1, target: ME, reply_to }, &[]);
     let world = &lone.world;
     let SentPacket { primary, messages, .. } = &lone.out.sent[0];

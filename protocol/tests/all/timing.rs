@@ -4,8 +4,8 @@ use crate::common;
 
 use common::{LoneNode, ME};
 use wavetank_protocol::{
-    belief::{AddressId, MemberId, Status},
     config::Config,
+    member::{AddressId, MemberId, Status},
     message::Primary,
     swim::{
         ConvergedStart, Event, Identity, Input, Node, ProbeEnd, StreamAction, StreamError,

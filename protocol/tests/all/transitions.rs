@@ -5,8 +5,8 @@ use crate::common;
 
 use common::{LoneNode, ME};
 use wavetank_protocol::{
-    belief::Status,
     config::Config,
+    member::Status,
     message::{Message, MessageKind, Primary},
     swim::{Event, StreamEvent, StreamMessage},
     time::SECOND,
@@ -69,9 +69,9 @@ fn outcome(lone: &mut LoneNode, message: Message) -> String {
     let mut words = Vec::new();
     for event in lone.events() {
         words.push(match event {
-            Event::BeliefChanged { new, .. } => {
-                let belief = lone.world.interner.belief(*new);
-                format!("{:?}@{}", belief.status, belief.incarnation)
+            Event::StateChanged { new, .. } => {
+                let state = lone.world.interner.state(*new);
+                format!("{:?}@{}", state.status, state.incarnation)
             }
             Event::Conflict { .. } => "conflict".to_owned(),
             Event::Confirmed { .. } => "confirmed".to_owned(),
@@ -156,11 +156,11 @@ fn s28_a_confirmation_does_not_raise_the_incarnation() {
     assert_eq!(lone.record(THEM), Some((Status::Suspect, INCARNATION)));
     lone.run_until(200 * SECOND);
     let dead = lone.out.sent.iter().flat_map(|packet| &packet.messages);
-    let dead = dead.map(|m| m.belief()).find(|b| {
-        let belief = lone.world.interner.belief(*b);
-        belief.status == Status::Dead && belief.member.0 == THEM
+    let dead = dead.map(|m| m.state_id()).find(|b| {
+        let state = lone.world.interner.state(*b);
+        state.status == Status::Dead && state.member.0 == THEM
     });
-    assert_eq!(lone.world.interner.belief(dead.unwrap()).incarnation, INCARNATION);
+    assert_eq!(lone.world.interner.state(dead.unwrap()).incarnation, INCARNATION);
 }
 
 #[test]
@@ -329,7 +329,7 @@ fn s26_s7_only_an_ack_with_the_sequence_number_completes_a_probe() {
         let primary = if answer {
             Primary::Ack { seq, payload: false }
         } else {
-            Primary::Ping { seq, target: ME, reply_to: wavetank_protocol::belief::AddressId(1) }
+            Primary::Ping { seq, target: ME, reply_to: wavetank_protocol::member::AddressId(1) }
         };
         lone.packet(9, primary, &[]);
         lone.run_for(3 * SECOND / 2);

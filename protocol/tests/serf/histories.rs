@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use wavetank_protocol::{
     Compat, Quirks, Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     message::Message,
     queue::Notify,
     serf::{
@@ -237,7 +237,7 @@ impl History {
                 return self.pool.alive_as(member, incarnation, address, meta);
             }
             Incoming::Suspect { member, incarnation } => {
-                use wavetank_protocol::belief::Status::Suspect;
+                use wavetank_protocol::member::Status::Suspect;
                 let interner = &mut self.pool.world.interner;
                 let claim = interner.intern_accusation(id(member), Suspect, incarnation);
                 return Message::suspect(claim, id(3));
@@ -556,7 +556,7 @@ proptest! {
             let room = DelegateBudget { overhead: 3, limit: room };
             queues.fill(&room, limit, id_reset, &mut out);
             for message in &out {
-                sent[message.belief().0 as usize].1 += 1;
+                sent[message.state_id().0 as usize].1 += 1;
             }
             out.len()
         };

@@ -1,9 +1,8 @@
 //! Tests surprising behaviors of members, intents and clocks.
 
 use wavetank_protocol::{
-    Compat, Quirks,
-    belief::MemberId,
-    formulas,
+    Compat, Quirks, formulas,
+    member::MemberId,
     message::Message,
     serf::{
         Event, SavedSnapshot, Status,
@@ -66,7 +65,7 @@ fn surprise_02_a_clock_jump_makes_messages_from_other_nodes_too_old() {
         ltime: 5000,
         id: 1,
         params,
-        address: wavetank_protocol::belief::AddressId(1),
+        address: wavetank_protocol::member::AddressId(1),
         source: MemberId(1),
         timeout: SECOND,
     };

@@ -2,8 +2,8 @@
 
 use wavetank_protocol::{
     Compat, Nanos, Quirks, Time,
-    belief::{AddressId, MemberId},
     config::Encryption,
+    member::{AddressId, MemberId},
     message::Message,
     rng::RngKeys,
     serf::{

@@ -7,9 +7,8 @@ use std::{
 };
 
 use wavetank_protocol::{
-    Nanos, Time,
-    belief::{AddressId, Attributes, AttributesId, Belief, Interner, MemberId, Status},
-    config,
+    Nanos, Time, config,
+    member::{AddressId, Attributes, AttributesId, Interner, MemberId, MemberState, Status},
     message::{AckPayload, Envelope, Message, Packet, Primary, Purpose},
     order::MemberOrder,
     rng::RngKeys,
@@ -201,15 +200,15 @@ impl Pool {
     /// `known`. Another `strangers` members are unknown to all nodes.
     pub fn converged(config: &Config, running: u32, known: u32, strangers: u32) -> Self {
         let mut pool = Self::empty(known + strangers);
-        let mut beliefs = Vec::new();
+        let mut states = Vec::new();
         let mut all = Vec::new();
         let mut state_bytes = 0;
         for m in 0..known {
             let attributes = pool.attributes(m, 0);
             let (member, status) = (MemberId(m), Status::Alive);
-            let belief = Belief { member, status, incarnation: 1, attributes };
-            state_bytes += u64::from(pool.world.sizes.state_entry(&pool.world.interner, belief));
-            beliefs.push(pool.world.interner.intern_belief(belief));
+            let state = MemberState { member, status, incarnation: 1, attributes };
+            state_bytes += u64::from(pool.world.sizes.state_entry(&pool.world.interner, state));
+            states.push(pool.world.interner.intern_state(state));
             all.push(attributes);
         }
         let World { interner, delegates: serf, .. } = &mut pool.world;
@@ -218,7 +217,7 @@ impl Pool {
         let ticker_age = 0;
         let start = ConvergedStart { ticker_age, members: known, state_bytes, cluster_age: None };
         for m in 0..running {
-            let tables = [beliefs.clone(), record_ids.clone()].map(PlainTable::of);
+            let tables = [states.clone(), record_ids.clone()].map(PlainTable::of);
             pool.add(m, config, tables, |env, identity| {
                 Serf::converged(env, &config.serf, identity, start, &summary, ticker_age)
             });
@@ -430,8 +429,8 @@ impl Pool {
     pub fn alive_as(&mut self, member: u32, incarnation: u32, address: u32, meta: u32) -> Message {
         let attributes = self.attributes(address, meta);
         let (member, status) = (MemberId(member), Status::Alive);
-        let belief = Belief { member, status, incarnation, attributes };
-        Message::alive(self.world.interner.intern_belief(belief))
+        let state = MemberState { member, status, incarnation, attributes };
+        Message::alive(self.world.interner.intern_state(state))
     }
 
     /// Returns a memberlist dead message.
@@ -663,7 +662,7 @@ impl Pool {
     /// Returns the IDs of the messages in a queue, in order.
     pub fn queued(&self, m: u32, queue: QueueName) -> Vec<u32> {
         let items = self.serf(m).queues().queue(queue).items();
-        items.map(|(_, item)| item.message.belief().0).collect()
+        items.map(|(_, item)| item.message.state_id().0).collect()
     }
 
     /// Returns the contents of the messages in a queue, in order.

@@ -1,8 +1,8 @@
 //! Tests the rules for clocks, events, queries and push/pull sync (serf 2, 4, 5, 7).
 
 use wavetank_protocol::{
-    belief::{AddressId, MemberId},
     config::Encryption,
+    member::{AddressId, MemberId},
     message::Message,
     serf::{
         self, Event, SavedSnapshot, Status,
@@ -472,7 +472,7 @@ fn key_operations_update_the_keyring() {
         let Some(Sent::Packet { messages, .. }) = pool.agents[&0].out.sent.back() else {
             panic!("expected a response")
         };
-        let content = pool.world.delegates.payloads.message(messages[0].belief().0);
+        let content = pool.world.delegates.payloads.message(messages[0].state_id().0);
         let list = operation == InternalQuery::ListKeys;
         let response = Response::Key { success: done, lists_keys: list };
         assert_eq!(content, SerfMessage::Response { ltime: 3, id: 9, from: MemberId(0), response });

@@ -2,7 +2,7 @@
 
 use wavetank_protocol::{
     Quirks,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     message::Message,
     serf::{
         self, Event, SerfState, Status,

@@ -82,7 +82,7 @@ impl Report {
     pub fn html(&self, plots: &[Plot], plan_facts: &PlanFacts, replay: Option<&Replay>) -> String {
         let mut report = self.clone();
         report.curves = OrderedMap::default();
-        report.runs.iter_mut().for_each(|run| run.beliefs.clear());
+        report.runs.iter_mut().for_each(|run| run.status_timelines.clear());
         let json = serde_json::to_string(&report).expect("a report is plain data");
         let headline = headline::choose(self, plan_facts);
         self.document(None).html_of_runs(plots, &json, &headline, replay)

@@ -47,7 +47,7 @@ fn outcome(seed: u64, made: &Made, digest: &str) -> Outcome {
             max: level,
         }],
         curves: vec![],
-        beliefs: vec![],
+        status_timelines: vec![],
         troubles: vec![],
         ..Outcome::default()
     }

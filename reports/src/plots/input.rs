@@ -6,7 +6,7 @@ use wavetank_protocol::{Nanos, formulas::suspicion_limits};
 use wavetank_sim_core::{
     metrics::{self, Metric},
     net::mean_loss,
-    outcome::{BeliefTimeline, Incident, PerformedEntry},
+    outcome::{Incident, PerformedEntry, StatusTimeline},
     plan::{Action, Entry, PathFault, Plan, RepeatInterval},
 };
 
@@ -207,7 +207,7 @@ pub struct Inputs<'a> {
     /// Whether some false positives are not plotted, because a run lists only the worst ones.
     pub has_unlisted_false_positives: bool,
     /// The first run's seed, and its nodes' views of the nodes that crashed or left.
-    pub beliefs: (u64, &'a [BeliefTimeline]),
+    pub timelines: (u64, &'a [StatusTimeline]),
     /// Curves over the whole run, by name.
     pub curves: BTreeMap<String, Vec<Series<'a>>>,
     /// The timeline events to annotate in plots of the whole run.
@@ -228,7 +228,7 @@ impl<'a> Inputs<'a> {
             detection_first: samples(report, &metrics::DETECTION_FIRST),
             detection_all: samples(report, &metrics::DETECTION_ALL),
             reconnects: samples(report, &metrics::RECONNECT_TIME),
-            beliefs: report.runs.first().map_or((0, &[][..]), |r| (r.seed, &r.beliefs[..])),
+            timelines: report.runs.first().map_or((0, &[][..]), |r| (r.seed, &r.status_timelines)),
             false_positives: report
                 .runs
                 .iter()

@@ -11,7 +11,6 @@
 )]
 
 pub(crate) mod bands;
-mod beliefs;
 mod delegates;
 pub(crate) mod dissemination;
 pub(crate) mod dots;
@@ -36,6 +35,7 @@ mod stack;
 mod stages;
 pub(crate) mod steps;
 pub(crate) mod ticks;
+mod views;
 
 use std::borrow::Cow;
 
@@ -155,12 +155,12 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
             plots.push(Plot::new(numbered("detection-spread", i), title, caption, sheet));
         }
     }
-    let (seed, timelines) = &inputs.beliefs;
+    let (seed, timelines) = &inputs.timelines;
     for (i, timeline) in timelines.iter().enumerate() {
         let caption = "Bars grow taller from alive to suspect to dead. The dotted line marks the crash or leave. With \
             more than 64 observers, only a sample is shown.";
-        if let Some(sheet) = beliefs::sheet(*seed, timeline) {
-            let title = beliefs::finding(timeline);
+        if let Some(sheet) = views::sheet(*seed, timeline) {
+            let title = views::finding(timeline);
             plots.push(Plot::new(numbered("beliefs", i), title, caption, sheet));
         }
     }

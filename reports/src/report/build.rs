@@ -122,7 +122,7 @@ impl From<Outcome> for RunWithCurves {
             exposure_node_hours: outcome.exposure as f64 / 3.6e12,
             happened: outcome.happened,
             troubles: outcome.troubles,
-            beliefs: outcome.beliefs,
+            status_timelines: outcome.status_timelines,
             unlisted: outcome.unlisted,
             expectations: outcome
                 .expectations

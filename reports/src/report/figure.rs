@@ -196,7 +196,7 @@ mod tests {
                 max: 2.0,
             }],
             curves: vec![],
-            beliefs: vec![],
+            status_timelines: vec![],
             troubles: vec![],
             ..Outcome::default()
         };
@@ -284,7 +284,7 @@ mod tests {
                 max: depth,
             }],
             curves: vec![],
-            beliefs: vec![],
+            status_timelines: vec![],
             troubles: vec![],
             ..Outcome::default()
         };

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use wavetank_sim_core::{
     expectation::Tally,
     metrics::Metric,
-    outcome::{BeliefTimeline, Incident, PerformedEntry, RealAgent, Unit, Unlisted},
+    outcome::{Incident, PerformedEntry, RealAgent, StatusTimeline, Unit, Unlisted},
     threshold::Threshold,
 };
 
@@ -316,7 +316,8 @@ pub struct Run {
     pub troubles: Vec<Incident>,
     /// Each observer's view, over time, of nodes that crashed or left.
     #[serde(default)]
-    pub beliefs: Vec<BeliefTimeline>,
+    #[serde(rename = "beliefs")]
+    pub status_timelines: Vec<StatusTimeline>,
     /// The number of events and incidents omitted from the lists above.
     #[serde(default, skip_serializing_if = "Unlisted::is_empty")]
     pub unlisted: Unlisted,
@@ -403,8 +404,8 @@ impl RunWithCurves {
     pub fn without_details(self) -> Run {
         let delays = Delays::new(self.curves.iter().map(|(name, curve)| (name.as_str(), curve)));
         let happened = self.run.happened.into_iter().filter(build::is_early_end).collect();
-        let (troubles, beliefs, unlisted) = Default::default();
-        Run { happened, troubles, beliefs, unlisted, delays, ..self.run }
+        let (troubles, status_timelines, unlisted) = Default::default();
+        Run { happened, troubles, status_timelines, unlisted, delays, ..self.run }
     }
 }
 

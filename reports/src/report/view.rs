@@ -334,7 +334,7 @@ mod tests {
                 max: levels.1,
             }],
             curves: vec![],
-            beliefs: vec![],
+            status_timelines: vec![],
             troubles: vec![],
             ..Outcome::default()
         }

@@ -5,8 +5,8 @@ use wavetank_protocol::time::{MILLISECOND, SECOND};
 use wavetank_sim_core::{
     metrics,
     outcome::{
-        BeliefTimeline, BelievedStatus, Counter, Curve, Gauge, Incident, Outcome, PerformedEntry,
-        Sample,
+        Counter, Curve, Gauge, Incident, ObservedStatus, Outcome, PerformedEntry, Sample,
+        StatusTimeline,
     },
 };
 
@@ -220,12 +220,12 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
             let dead = crash + learned[(k * 29) % learned.len()];
             let suspected = crash + suspect + (random.next() * 0.9 * SECOND as f64) as u64;
             let mut changes = vec![
-                (crash, BelievedStatus::Alive),
-                (suspected, BelievedStatus::Suspect),
-                (dead, BelievedStatus::Dead),
+                (crash, ObservedStatus::Alive),
+                (suspected, ObservedStatus::Suspect),
+                (dead, ObservedStatus::Dead),
             ];
             if k == 9 {
-                changes[0].1 = BelievedStatus::Unknown;
+                changes[0].1 = ObservedStatus::Unknown;
             }
             (name(i), changes)
         })
@@ -275,7 +275,7 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
             gauge(&metrics::BANDWIDTH_NODE_GOSSIP, 9.0, 0.5),
         ],
         curves,
-        beliefs: vec![BeliefTimeline {
+        status_timelines: vec![StatusTimeline {
             occurrence: "crash-1".into(),
             subject: "a-17".into(),
             at: crash,

@@ -10,7 +10,7 @@ use wavetank_applications::app::{
 };
 use wavetank_protocol::{
     Nanos, Time,
-    belief::MemberId,
+    member::MemberId,
     rng::Rng,
     time::{MINUTE, next_tick},
 };

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use wavetank_applications::app::Kind;
 use wavetank_protocol::{
     Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
 };
 
 use super::{POLL_INTERVAL, Simulation, processes::unplanned_occurrence, script::Task};
@@ -87,8 +87,8 @@ impl<'p> Simulation<'p> {
         let Kernel { net, hosts, .. } = &self.lan.kernel;
         let me = hosts[slot.index()].member();
         let is_member = |member: MemberId| {
-            let belief = self.lan.belief(slot, member).filter(|_| member != me);
-            belief.is_some_and(|belief| !belief.status.is_dead_or_left())
+            let state = self.lan.member_state(slot, member).filter(|_| member != me);
+            state.is_some_and(|state| !state.status.is_dead_or_left())
         };
         let is_useful_seed = |&other: &Slot| {
             let host = &hosts[other.index()];

@@ -3,7 +3,7 @@
 use wavetank_applications::program::{Command, Input, Member, PoolKind};
 use wavetank_protocol::{
     Time,
-    belief::{AddressId, AttributesId, MemberId},
+    member::{AddressId, AttributesId, MemberId},
     serf::{Status, event::MemberEvent, payloads::MessageBodyId},
 };
 

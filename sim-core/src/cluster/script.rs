@@ -9,7 +9,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use wavetank_applications::app::alertmanager::Receiver;
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     rng::{Rng, chacha},
     serf::payloads::MessageBodyId,
     swim::ProcessStart,

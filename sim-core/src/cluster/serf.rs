@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use wavetank_protocol::{
-    belief::MemberId,
+    member::MemberId,
     serf::{
         Status,
         filter::Filter,

@@ -16,7 +16,7 @@ use wavetank_applications::{
 };
 use wavetank_protocol::{
     Nanos, Time,
-    belief::MemberId,
+    member::MemberId,
     time::{MILLISECOND, SECOND},
 };
 

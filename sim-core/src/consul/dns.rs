@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, btree_map::Entry};
 use wavetank_applications::consul::{
     Effect, Error, Event, Listing, REAP_INTERVAL, ServiceId, ServiceState,
 };
-use wavetank_protocol::{NEVER, Nanos, Time, belief::MemberId, serf::Status, time::SECOND};
+use wavetank_protocol::{NEVER, Nanos, Time, member::MemberId, serf::Status, time::SECOND};
 
 use super::apps::{SLACK, Scene, Truth, incident, run_sample};
 use crate::{

@@ -7,7 +7,7 @@ use wavetank_applications::{
     consul::{Agent, Event, Product, WRITE_INTERVAL},
     raft::{self, Configuration, Raft, Role, Term},
 };
-use wavetank_protocol::{Nanos, Time, belief::MemberId};
+use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use super::{
     Agents,

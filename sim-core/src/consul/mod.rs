@@ -20,7 +20,7 @@ use wavetank_applications::{
 };
 use wavetank_protocol::{
     Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     rng::{Rng, RngKeys},
     serf::{Status, payloads::Tags},
     time::SECOND,

@@ -5,10 +5,10 @@
 
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AddressId, Belief, Interner, MemberId, Status},
+    member::{AddressId, Interner, MemberId, MemberState, Status},
 };
 
-use super::{coverage::Coverage, outcome_belief};
+use super::{coverage::Coverage, observed_status};
 use crate::{Slot, outcome, plan::EntryIndex};
 
 /// A single execution of a timeline event. A repeating event has several occurrences.
@@ -46,8 +46,8 @@ pub enum ChangeKind {
 impl ChangeKind {
     /// Returns whether an observer with this member state knows about the change. `None` means the
     /// observer has no record of the member.
-    pub fn is_known_by(self, belief: Option<Belief>, interner: &Interner) -> bool {
-        match (self, belief) {
+    pub fn is_known_by(self, state: Option<MemberState>, interner: &Interner) -> bool {
+        match (self, state) {
             (Self::Crashed | Self::Left | Self::Refuted { .. }, None) => true,
             (Self::Crashed | Self::Left, Some(b)) => b.status.is_dead_or_left(),
             (Self::Alive { incarnation, address: None }, Some(b)) => {
@@ -93,7 +93,7 @@ pub struct Change {
     /// Whether no running node has a record of the member, leaving nothing to detect.
     pub unknown_to_all: bool,
     /// The status timeline: a sample of observers, each with the status changes in its view.
-    pub beliefs: Vec<(Slot, Vec<(Nanos, outcome::BelievedStatus)>)>,
+    pub statuses: Vec<(Slot, Vec<(Nanos, outcome::ObservedStatus)>)>,
 }
 
 impl Change {
@@ -103,23 +103,23 @@ impl Change {
     pub fn record_changed(
         &mut self,
         observer: Slot,
-        belief: Option<Belief>,
+        state: Option<MemberState>,
         interner: &Interner,
         now: Time,
     ) -> bool {
-        let is_first_death = self.record_detection(belief, now);
-        if let Ok(index) = self.beliefs.binary_search_by_key(&observer, |(o, _)| *o) {
-            self.beliefs[index].1.push((now.since_start(), outcome_belief(belief)));
+        let is_first_death = self.record_detection(state, now);
+        if let Ok(index) = self.statuses.binary_search_by_key(&observer, |(o, _)| *o) {
+            self.statuses[index].1.push((now.since_start(), observed_status(state)));
         }
-        self.kind.is_known_by(belief, interner) && self.coverage.mark_reached(observer, now)
+        self.kind.is_known_by(state, interner) && self.coverage.mark_reached(observer, now)
             || is_first_death
     }
 
     /// Records when the member is first suspected and first marked dead. A node can mark a member
     /// dead without suspecting it first. Returns whether this is the first time it is marked dead.
-    pub fn record_detection(&mut self, belief: Option<Belief>, now: Time) -> bool {
+    pub fn record_detection(&mut self, state: Option<MemberState>, now: Time) -> bool {
         let before = self.first_dead;
-        match belief.map(|b| b.status) {
+        match state.map(|b| b.status) {
             Some(Status::Suspect) => _ = self.first_suspected.get_or_insert(now),
             Some(Status::Dead | Status::Left) => {
                 self.first_suspected.get_or_insert(now);

@@ -11,7 +11,7 @@
 use rustc_hash::FxHashSet;
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AttributesId, Belief, MemberId, Status},
+    member::{AttributesId, MemberId, MemberState, Status},
 };
 
 use super::changes::ChangeKind;
@@ -97,7 +97,7 @@ impl Convergence {
         &mut self,
         member: MemberId,
         present: AttributesId,
-        held: impl Iterator<Item = Belief>,
+        held: impl Iterator<Item = MemberState>,
     ) {
         self.set_active(member, false);
         let exact = held.filter(|b| !b.status.is_dead_or_left() && b.attributes == present).count();
@@ -145,11 +145,11 @@ impl Convergence {
         &mut self,
         cluster: u16,
         member: MemberId,
-        old: Option<Belief>,
-        new: Option<Belief>,
+        old: Option<MemberState>,
+        new: Option<MemberState>,
     ) {
         let m = self.tally(member);
-        let counts = |belief: Option<Belief>| match belief {
+        let counts = |state: Option<MemberState>| match state {
             Some(b) if !b.status.is_dead_or_left() => {
                 let exact = m.attributes == Some(b.attributes);
                 (1, u32::from(exact), u32::from(b.status == Status::Suspect))

@@ -3,7 +3,7 @@
 
 use wavetank_protocol::{
     Time,
-    belief::{Belief, MemberId, Status},
+    member::{MemberId, MemberState, Status},
     swim::{Event, Via},
 };
 
@@ -19,22 +19,22 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let now = cluster.now;
         self.levels.close_bins_until(now);
         match event {
-            Event::BeliefChanged { member, new, .. } if self.is_real_member(member, cluster) => {
+            Event::StateChanged { member, new, .. } if self.is_real_member(member, cluster) => {
                 let subject = cluster.slot_of[member.index()];
-                match cluster.interner.belief(new).status {
+                match cluster.interner.state(new).status {
                     Status::Alive => _ = self.joined_real.insert(subject),
                     Status::Dead | Status::Left => _ = self.joined_real.remove(&subject),
                     Status::Suspect => {}
                 }
             }
             Event::Reaped { member, .. } if self.is_real_member(member, cluster) => {}
-            Event::BeliefChanged { member, old, new, from, via } => {
-                let old = old.map(|b| cluster.interner.belief(b));
-                let new = cluster.interner.belief(new);
-                self.belief_changed(slot, member, old, new, (from, via), cluster);
+            Event::StateChanged { member, old, new, from, via } => {
+                let old = old.map(|b| cluster.interner.state(b));
+                let new = cluster.interner.state(new);
+                self.state_changed(slot, member, old, new, (from, via), cluster);
             }
             Event::Reaped { member, old } => {
-                let old = cluster.interner.belief(old);
+                let old = cluster.interner.state(old);
                 self.levels.status_changed(now, Some(old.status), None);
                 self.record(slot, member, Some(old), None, cluster);
             }
@@ -71,7 +71,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             Event::Health { new, .. } => self.levels.health_changed(slot, now, new),
             Event::Conflict { member, held, .. } => {
                 self.counts.name_conflicts += 1;
-                let held = cluster.interner.belief(held);
+                let held = cluster.interner.state(held);
                 // Two cases are not conflicts: a member rejecting messages about its own old
                 // address, and late messages about a stopped process.
                 if cluster.member(slot) != member
@@ -85,12 +85,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// Handles a change to a node's record of a member.
-    fn belief_changed(
+    fn state_changed(
         &mut self,
         slot: Slot,
         member: MemberId,
-        old: Option<Belief>,
-        new: Belief,
+        old: Option<MemberState>,
+        new: MemberState,
         (from, via): (MemberId, Via),
         cluster: &ClusterRef<'_>,
     ) {
@@ -151,7 +151,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         &mut self,
         slot: Slot,
         member: MemberId,
-        new: Belief,
+        new: MemberState,
         cluster: &ClusterRef<'_>,
     ) {
         let subject = cluster.slot_of[member.index()];
@@ -169,7 +169,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         &mut self,
         slot: Slot,
         member: MemberId,
-        new: Belief,
+        new: MemberState,
         cluster: &ClusterRef<'_>,
     ) {
         let (processes, cuts) = (&self.levels.processes, &self.reachability);
@@ -177,7 +177,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             let others = Slot::all(cluster.hosts.len())
                 .filter(|&s| processes.is_active(s) && cluster.member(s) != member)
                 .filter(|&s| cuts.cluster_of(s) == cuts.cluster_of(slot));
-            let held = others.filter_map(|other| cluster.belief(other, member));
+            let held = others.filter_map(|other| cluster.member_state(other, member));
             held.filter(|b| !b.status.is_dead_or_left() && b.attributes == new.attributes).count()
                 as u32
         });
@@ -194,7 +194,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         &mut self,
         observer: Slot,
         member: MemberId,
-        new: Belief,
+        new: MemberState,
         from: MemberId,
         cluster: &ClusterRef<'_>,
     ) {
@@ -277,8 +277,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         &mut self,
         observer: Slot,
         member: MemberId,
-        old: Option<Belief>,
-        new: Option<Belief>,
+        old: Option<MemberState>,
+        new: Option<MemberState>,
         cluster: &ClusterRef<'_>,
     ) {
         let now = cluster.now;
@@ -309,7 +309,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         &mut self,
         observer: Slot,
         member: MemberId,
-        (old, new): (Option<Belief>, Option<Belief>),
+        (old, new): (Option<MemberState>, Option<MemberState>),
         cluster: &ClusterRef<'_>,
     ) {
         let Slot(owner) = cluster.slot_of[member.index()];

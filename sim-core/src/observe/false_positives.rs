@@ -2,7 +2,7 @@
 //! the observer had a fault (`docs/metrics.md`).
 
 use rustc_hash::FxHashMap;
-use wavetank_protocol::{Time, belief::MemberId};
+use wavetank_protocol::{Time, member::MemberId};
 
 use crate::{Slot, plan::Plan};
 

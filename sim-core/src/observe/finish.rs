@@ -55,7 +55,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let absent = waited.map(|entry| &entry.id).filter(|id| !came.contains(id.as_str()));
         outcome.unlisted.absent = absent.cloned().collect();
         let name = |occurrence| occurrence_name(&self.entry_ids, occurrence);
-        (outcome.curves, outcome.beliefs) =
+        (outcome.curves, outcome.status_timelines) =
             self.results.finish(&self.levels.processes, cluster, name);
         outcome.curves.extend(self.levels.curves());
         let end = RunEnd { cluster, levels: &self.levels, convergence: &self.convergence };

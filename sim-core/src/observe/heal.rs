@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use wavetank_protocol::{
     Time,
-    belief::{Belief, Status},
+    member::{MemberState, Status},
 };
 
 use super::{changes::Occurrence, reachability::Reachability, slot_bits::SlotBits};
@@ -30,24 +30,24 @@ pub struct Heal {
     pub healed_at: Option<Time>,
 }
 
-fn is_alive(belief: Option<Belief>) -> bool {
-    belief.is_some_and(|b| b.status == Status::Alive)
+fn is_alive(state: Option<MemberState>) -> bool {
+    state.is_some_and(|b| b.status == Status::Alive)
 }
 
 impl Heal {
     /// Starts a measurement, or returns `None` if the last change to `cuts` reconnected none of
-    /// these members. `belief(observer, subject)` returns the observer's current record of the
+    /// these members. `state(observer, subject)` returns the observer's current record of the
     /// subject.
     pub fn new(
         occurrence: Occurrence,
         began: Time,
         members: SlotBits,
         cuts: &Reachability,
-        belief: impl Fn(Slot, Slot) -> Option<Belief>,
+        state: impl Fn(Slot, Slot) -> Option<MemberState>,
     ) -> Option<Self> {
         let (epoch, pairs, unhealed_pairs, healed_at) = (cuts.epoch(), 0, 0, None);
         let mut heal = Self { occurrence, began, epoch, members, pairs, unhealed_pairs, healed_at };
-        heal.count_pairs(cuts, belief, began);
+        heal.count_pairs(cuts, state, began);
         heal.has_pairs().then_some(heal)
     }
 
@@ -55,7 +55,7 @@ impl Heal {
     pub fn count_pairs(
         &mut self,
         cuts: &Reachability,
-        belief: impl Fn(Slot, Slot) -> Option<Belief>,
+        state: impl Fn(Slot, Slot) -> Option<MemberState>,
         now: Time,
     ) {
         let epoch = self.epoch;
@@ -73,7 +73,7 @@ impl Heal {
                 for &one in these {
                     for &other in others.iter().filter(|&&other| other != one) {
                         self.pairs += 1;
-                        self.unhealed_pairs += u64::from(!is_alive(belief(one, other)));
+                        self.unhealed_pairs += u64::from(!is_alive(state(one, other)));
                     }
                 }
             }
@@ -99,8 +99,8 @@ impl Heal {
         &mut self,
         observer: Slot,
         subject: Slot,
-        old: Option<Belief>,
-        new: Option<Belief>,
+        old: Option<MemberState>,
+        new: Option<MemberState>,
         cuts: &Reachability,
         now: Time,
     ) {
@@ -120,7 +120,7 @@ impl Heal {
         &mut self,
         slot: Slot,
         cuts: &Reachability,
-        belief: impl Fn(Slot, Slot) -> Option<Belief>,
+        state: impl Fn(Slot, Slot) -> Option<MemberState>,
         now: Time,
     ) {
         if self.healed_at.is_some() || !self.members.contains(slot) {
@@ -130,8 +130,8 @@ impl Heal {
         let others: Vec<Slot> = self.members.iter().filter(cut).collect();
         for other in others {
             self.pairs -= 2;
-            self.unhealed_pairs -= u64::from(!is_alive(belief(slot, other)));
-            self.unhealed_pairs -= u64::from(!is_alive(belief(other, slot)));
+            self.unhealed_pairs -= u64::from(!is_alive(state(slot, other)));
+            self.unhealed_pairs -= u64::from(!is_alive(state(other, slot)));
         }
         self.members.remove(slot);
         if self.has_pairs() {

@@ -5,7 +5,7 @@
 //! and ends when the last one is corrected. If there are too many incidents, the worst are kept and
 //! the rest are only counted.
 
-use wavetank_protocol::{Nanos, Time, belief::MemberId};
+use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use super::{
     ClusterRef, MAX_LISTED_NAMES, changes::Occurrence, process_table::ProcessTable,

@@ -1,7 +1,7 @@
 //! Tracks values that change over time (bandwidth, queue lengths, health scores and record counts),
 //! as per-node means and as curves with a fixed number of bins.
 
-use wavetank_protocol::{Nanos, Time, belief::Status, prefetch::prefetch, time::SECOND};
+use wavetank_protocol::{Nanos, Time, member::Status, prefetch::prefetch, time::SECOND};
 
 use super::process_table::ProcessTable;
 use crate::{

@@ -6,7 +6,7 @@
 
 use std::fmt::Debug;
 
-use wavetank_protocol::{Time, belief::MemberId};
+use wavetank_protocol::{Time, member::MemberId};
 
 use super::{ClusterRef, convergence::Convergence, levels::Levels, reachability::Reachability};
 use crate::{Slot, outcome::Outcome, plan::EntryIndex};

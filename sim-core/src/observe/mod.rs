@@ -29,7 +29,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use wavetank_applications::Config;
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AttributesId, Belief, Interner, MemberId, Status},
+    member::{AttributesId, Interner, MemberId, MemberState, Status},
     swim::Node,
 };
 
@@ -93,8 +93,8 @@ pub struct ClusterRef<'a> {
 
 impl ClusterRef<'_> {
     /// Returns a member's state in a slot's view.
-    pub(crate) fn belief(&self, slot: Slot, member: MemberId) -> Option<Belief> {
-        self.views.get(slot, member).map(|b| self.interner.belief(b))
+    pub(crate) fn member_state(&self, slot: Slot, member: MemberId) -> Option<MemberState> {
+        self.views.get(slot, member).map(|b| self.interner.state(b))
     }
 
     /// Returns the member on a slot.
@@ -113,13 +113,13 @@ impl ClusterRef<'_> {
     }
 
     /// Returns the state of the node on `subject` in the view of the node on `observer`.
-    fn belief_about(&self, observer: Slot, subject: Slot) -> Option<Belief> {
-        self.belief(observer, self.member(subject))
+    fn member_state_of(&self, observer: Slot, subject: Slot) -> Option<MemberState> {
+        self.member_state(observer, self.member(subject))
     }
 
     /// Returns whether a process is running under the record's member name but at a different
     /// address. If the plan has no duplicate names, only the member's own slot is checked.
-    fn has_name_conflict(&self, held: Belief, has_duplicate_names: bool) -> bool {
+    fn has_name_conflict(&self, held: MemberState, has_duplicate_names: bool) -> bool {
         let address = self.interner.attributes(held.attributes).address;
         let is_conflicting = |host: &Host| {
             host.is_running() && host.member() == held.member && host.address != address
@@ -129,9 +129,9 @@ impl ClusterRef<'_> {
     }
 
     /// Returns all member states in a slot's view.
-    fn view(&self, slot: Slot) -> impl Iterator<Item = Belief> {
+    fn view(&self, slot: Slot) -> impl Iterator<Item = MemberState> {
         let all = (0..self.interner.member_count()).map(MemberId);
-        all.filter_map(move |member| self.belief(slot, member))
+        all.filter_map(move |member| self.member_state(slot, member))
     }
 
     /// Returns the settings in force on a slot.
@@ -318,13 +318,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let was_active = self.levels.stopped(slot, now);
         let own_cluster = self.reachability.cluster_of(slot);
         let relays_changed = self.reachability.add_processes(slot, -1, now);
-        for belief in cluster.view(slot) {
-            if self.is_real_member(belief.member, cluster) {
+        for state in cluster.view(slot) {
+            if self.is_real_member(state.member, cluster) {
                 continue;
             }
-            self.levels.status_changed(now, Some(belief.status), None);
-            if was_active && belief.member != member {
-                self.convergence.record(own_cluster, belief.member, Some(belief), None);
+            self.levels.status_changed(now, Some(state.status), None);
+            if was_active && state.member != member {
+                self.convergence.record(own_cluster, state.member, Some(state), None);
             }
         }
         if was_active {
@@ -347,7 +347,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         let has_duplicate_names = self.has_duplicate_names;
         self.conflicts.retain_observers(member, now, |observer| {
-            let held = cluster.belief(observer, member);
+            let held = cluster.member_state(observer, member);
             held.is_some_and(|held| cluster.has_name_conflict(held, has_duplicate_names))
         });
         let nobody_runs = self.levels.processes.running().len() == 0;
@@ -355,7 +355,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             // The last node that could have detected the crash crashed at the same instant.
             change.unknown_to_all |= nobody_runs && change.began == now;
             change.coverage.stopped(slot, now);
-            change.beliefs.retain(|(observer, _)| *observer != slot);
+            change.statuses.retain(|(observer, _)| *observer != slot);
             change.is_known()
         });
         self.changes_known(known, now);
@@ -381,9 +381,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         let (now, member) = (cluster.now, cluster.member(slot));
         let own_cluster = self.reachability.cluster_of(slot);
-        for belief in cluster.view(slot).filter(|belief| belief.member != member) {
-            if !self.is_real_member(belief.member, cluster) {
-                self.convergence.record(own_cluster, belief.member, Some(belief), None);
+        for state in cluster.view(slot).filter(|state| state.member != member) {
+            if !self.is_real_member(state.member, cluster) {
+                self.convergence.record(own_cluster, state.member, Some(state), None);
             }
         }
         self.convergence.set_active(member, false);
@@ -408,7 +408,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             .partition(|&other| cluster.member(other) == member);
         let namesake = same.first().and_then(|&other| cluster.nodes[other.index()].as_ref());
         if let Some(node) = namesake {
-            let held = others.iter().filter_map(|&other| cluster.belief(other, member));
+            let held = others.iter().filter_map(|&other| cluster.member_state(other, member));
             self.convergence.keep_active_if_name_shared(member, node.identity().attributes, held);
             self.check_convergence(cluster.now);
         }
@@ -419,12 +419,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub(crate) fn subject_slot(
         &self,
         member: MemberId,
-        belief: Option<Belief>,
+        state: Option<MemberState>,
         cluster: &ClusterRef<'_>,
     ) -> Slot {
         let owner = cluster.slot_of[member.index()];
-        let Some(belief) = belief.filter(|_| self.has_duplicate_names) else { return owner };
-        let address = cluster.interner.attributes(belief.attributes).address;
+        let Some(state) = state.filter(|_| self.has_duplicate_names) else { return owner };
+        let address = cluster.interner.attributes(state.attributes).address;
         let found = cluster.hosts.iter().position(|h| h.member() == member && h.address == address);
         found.map_or(owner, Slot::at)
     }
@@ -432,16 +432,21 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Excludes all pairs with this slot from the partition heal measurements.
     pub fn exclude_from_heals(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         for heal in &mut self.heals {
-            heal.exclude(slot, &self.reachability, |a, b| cluster.belief_about(a, b), cluster.now);
+            heal.exclude(
+                slot,
+                &self.reachability,
+                |a, b| cluster.member_state_of(a, b),
+                cluster.now,
+            );
         }
         self.sample_heals();
     }
 
     /// Updates the pending heals after a reachability change. Newly partitioned pairs are excluded.
     fn interrupt_heals(&mut self, cluster: &ClusterRef<'_>) {
-        let belief = |observer, subject| cluster.belief_about(observer, subject);
+        let state = |observer, subject| cluster.member_state_of(observer, subject);
         for heal in &mut self.heals {
-            heal.count_pairs(&self.reachability, belief, cluster.now);
+            heal.count_pairs(&self.reachability, state, cluster.now);
         }
         self.sample_heals();
     }
@@ -487,8 +492,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Starts measuring the heal time of a partition that just ended.
     fn begin_heal(&mut self, occurrence: Occurrence, cluster: &ClusterRef<'_>) {
         let members = self.levels.processes.active().clone();
-        let belief = |observer, subject| cluster.belief_about(observer, subject);
-        let heal = Heal::new(occurrence, cluster.now, members, &self.reachability, belief);
+        let state = |observer, subject| cluster.member_state_of(observer, subject);
+        let heal = Heal::new(occurrence, cluster.now, members, &self.reachability, state);
         self.heals.extend(heal);
         self.sample_heals();
     }
@@ -640,7 +645,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         if starts && cuts.has_cuts() {
             // Across a partition, a record of the previous process is not a delivery.
             let has_record =
-                |other| kind.is_known_by(cluster.belief(other, member), cluster.interner);
+                |other| kind.is_known_by(cluster.member_state(other, member), cluster.interner);
             waiting.retain(|other| !(cuts.is_cut(other, slot) && has_record(other)));
         }
         let is_down = matches!(kind, ChangeKind::Crashed | ChangeKind::Left);
@@ -649,7 +654,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             && self.convergence.is_news_to_all(member, kind);
         if is_down && !is_news_to_all {
             // An observer that never knew the member has nothing to learn.
-            waiting.retain(|other| cluster.belief(other, member).is_some());
+            waiting.retain(|other| cluster.member_state(other, member).is_some());
         }
         let coverage = match kind {
             ChangeKind::Crashed => {
@@ -679,9 +684,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
             first_suspected: None,
             first_dead: None,
             unknown_to_all: false,
-            beliefs: Vec::new(),
+            statuses: Vec::new(),
         };
-        self.begin_belief_timeline(&mut change, cluster);
+        self.begin_status_timeline(&mut change, cluster);
         change.unknown_to_all = self.levels.processes.running().len() == 0;
         if !is_news_to_all {
             self.mark_already_known(&mut change, cluster);
@@ -717,14 +722,15 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// Starts the status timeline of a member that crashed or left, if there is room for one.
-    fn begin_belief_timeline(&mut self, change: &mut Change, cluster: &ClusterRef<'_>) {
+    fn begin_status_timeline(&mut self, change: &mut Change, cluster: &ClusterRef<'_>) {
         let is_down = matches!(change.kind, ChangeKind::Crashed | ChangeKind::Left);
         let waiting = change.coverage.waiting();
-        if is_down && waiting.len() > 0 && self.results.begin_belief_timeline() {
-            let first =
-                |o| (cluster.now.since_start(), outcome_belief(cluster.belief(o, change.member)));
+        if is_down && waiting.len() > 0 && self.results.begin_status_timeline() {
+            let first = |o| {
+                (cluster.now.since_start(), observed_status(cluster.member_state(o, change.member)))
+            };
             let sample = waiting.iter().step_by(waiting.len().div_ceil(SAMPLED_OBSERVERS) as usize);
-            change.beliefs = sample.map(|observer| (observer, vec![first(observer)])).collect();
+            change.statuses = sample.map(|observer| (observer, vec![first(observer)])).collect();
         }
     }
 
@@ -734,12 +740,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let own = change.slot;
         change.unknown_to_all = true;
         for observer in self.levels.processes.running().iter().filter(|&other| other != own) {
-            let belief = cluster.belief(observer, change.member);
-            change.unknown_to_all &= belief.is_none();
+            let state = cluster.member_state(observer, change.member);
+            change.unknown_to_all &= state.is_none();
             if is_down {
-                change.record_detection(belief, cluster.now);
+                change.record_detection(state, cluster.now);
             }
-            if change.kind.is_known_by(belief, cluster.interner) {
+            if change.kind.is_known_by(state, cluster.interner) {
                 change.coverage.mark_reached(observer, cluster.now);
             }
         }
@@ -834,12 +840,12 @@ fn undoes(earlier: ChangeKind, later: ChangeKind) -> bool {
 }
 
 /// Converts a member state to the status shown in outcomes.
-fn outcome_belief(belief: Option<Belief>) -> outcome::BelievedStatus {
-    match belief.map(|b| b.status) {
-        None => outcome::BelievedStatus::Unknown,
-        Some(Status::Alive) => outcome::BelievedStatus::Alive,
-        Some(Status::Suspect) => outcome::BelievedStatus::Suspect,
-        Some(Status::Dead) => outcome::BelievedStatus::Dead,
-        Some(Status::Left) => outcome::BelievedStatus::Left,
+fn observed_status(state: Option<MemberState>) -> outcome::ObservedStatus {
+    match state.map(|b| b.status) {
+        None => outcome::ObservedStatus::Unknown,
+        Some(Status::Alive) => outcome::ObservedStatus::Alive,
+        Some(Status::Suspect) => outcome::ObservedStatus::Suspect,
+        Some(Status::Dead) => outcome::ObservedStatus::Dead,
+        Some(Status::Left) => outcome::ObservedStatus::Left,
     }
 }

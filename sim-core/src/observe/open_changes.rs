@@ -4,7 +4,7 @@
 //! update looks up the changes for one member.
 
 use rustc_hash::FxHashMap;
-use wavetank_protocol::belief::MemberId;
+use wavetank_protocol::member::MemberId;
 
 use super::changes::Change;
 use crate::{Slot, plan::EntryIndex};
@@ -158,7 +158,7 @@ mod tests {
             first_suspected: None,
             first_dead: None,
             unknown_to_all: false,
-            beliefs: Vec::new(),
+            statuses: Vec::new(),
         }
     }
 

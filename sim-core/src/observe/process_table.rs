@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{NEVER, Nanos, Time, belief::MemberId};
+use wavetank_protocol::{NEVER, Nanos, Time, member::MemberId};
 
 use super::{ClusterRef, slot_bits::SlotBits};
 use crate::Slot;

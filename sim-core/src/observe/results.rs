@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{Nanos, Time, belief::MemberId};
+use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use super::{
     ClusterRef, MAX_LISTED_NAMES,
@@ -21,7 +21,7 @@ use crate::{
     Slot,
     expectation::Tally,
     metrics::{self, Metric},
-    outcome::{BeliefTimeline, BelievedStatus, Curve, Unlisted},
+    outcome::{Curve, ObservedStatus, StatusTimeline, Unlisted},
     plan::EntryIndex,
 };
 
@@ -43,12 +43,12 @@ struct Limits {
     /// Maximum number of occurrences. The earliest are kept.
     occurrences: u32,
     /// Maximum number of status timelines across all events. The earliest are kept.
-    belief_timelines: u32,
+    status_timelines: u32,
 }
 
 impl Limits {
-    const SMALL: Self = Self { curves: 1024, occurrences: 4096, belief_timelines: 8 };
-    const LARGE: Self = Self { curves: 16, occurrences: 64, belief_timelines: 3 };
+    const SMALL: Self = Self { curves: 1024, occurrences: 4096, status_timelines: 8 };
+    const LARGE: Self = Self { curves: 16, occurrences: 64, status_timelines: 3 };
 }
 
 /// Returns the maximum number of incidents that a run lists per metric. The worst are kept.
@@ -86,11 +86,11 @@ struct ChangeCurve {
 
 /// The status of a crashed or departed member over time, as seen by a sample of observers.
 #[derive(Debug)]
-struct RawBeliefTimeline {
+struct RawStatusTimeline {
     occurrence: Occurrence,
     member: MemberId,
     began: Time,
-    observers: Vec<(Slot, Vec<(Nanos, BelievedStatus)>)>,
+    observers: Vec<(Slot, Vec<(Nanos, ObservedStatus)>)>,
 }
 
 /// The results of all changes. Each curve and status timeline is stored with its change's sequence
@@ -102,9 +102,9 @@ pub struct Results {
     curves: Vec<(u32, ChangeCurve)>,
     /// Changes that did not reach all expected nodes.
     missed: WorstIncidents,
-    belief_timelines: Vec<(u32, RawBeliefTimeline)>,
+    status_timelines: Vec<(u32, RawStatusTimeline)>,
     /// Number of status timelines started so far.
-    begun_belief_timelines: u32,
+    begun_status_timelines: u32,
     /// The final states of the expectations that updates created.
     pub updates: Tally,
     /// The final states of the expectations that crashes created.
@@ -131,9 +131,9 @@ impl Results {
     }
 
     /// Reserves room for one more status timeline. Returns `false` if the limit has been reached.
-    pub fn begin_belief_timeline(&mut self) -> bool {
-        let room = self.begun_belief_timelines < self.limits.belief_timelines;
-        self.begun_belief_timelines += u32::from(room);
+    pub fn begin_status_timeline(&mut self) -> bool {
+        let room = self.begun_status_timelines < self.limits.status_timelines;
+        self.begun_status_timelines += u32::from(room);
         room
     }
 
@@ -210,10 +210,10 @@ impl Results {
                 slots: missed.into_iter().take(MAX_LISTED_NAMES).collect(),
             });
         }
-        if !change.beliefs.is_empty() {
+        if !change.statuses.is_empty() {
             let timeline =
-                RawBeliefTimeline { occurrence, member, began, observers: change.beliefs };
-            self.belief_timelines.push((nth, timeline));
+                RawStatusTimeline { occurrence, member, began, observers: change.statuses };
+            self.status_timelines.push((nth, timeline));
         }
         if crash && !unknown_to_all {
             let since = |instant: Option<Time>| instant.map(|i| i - began);
@@ -274,9 +274,9 @@ impl Results {
         processes: &ProcessTable,
         cluster: &ClusterRef<'_>,
         name: impl Fn(Occurrence) -> String,
-    ) -> (Vec<Curve>, Vec<BeliefTimeline>) {
+    ) -> (Vec<Curve>, Vec<StatusTimeline>) {
         self.curves.sort_by_key(|curve| curve.0);
-        self.belief_timelines.sort_by_key(|t| t.0);
+        self.status_timelines.sort_by_key(|t| t.0);
         let curves = std::mem::take(&mut self.curves).into_iter().map(|(_, curve)| {
             // The origin knows about its own change from the start.
             let origin = u32::from(!curve.crash);
@@ -289,18 +289,18 @@ impl Results {
                 points: curve_from_counts(origin, &curve.points),
             }
         });
-        let belief_timelines =
-            std::mem::take(&mut self.belief_timelines).into_iter().map(|(_, t)| {
+        let status_timelines =
+            std::mem::take(&mut self.status_timelines).into_iter().map(|(_, t)| {
                 let name_at = |observer| processes.name_at(observer, t.began, cluster);
-                let named = |(observer, beliefs)| (name_at(observer), beliefs);
-                BeliefTimeline {
+                let named = |(observer, statuses)| (name_at(observer), statuses);
+                StatusTimeline {
                     occurrence: name(t.occurrence),
                     subject: cluster.member_name(t.member),
                     at: t.began.since_start(),
                     observers: t.observers.into_iter().map(named).collect(),
                 }
             });
-        (curves.collect(), belief_timelines.collect())
+        (curves.collect(), status_timelines.collect())
     }
 }
 
@@ -348,7 +348,7 @@ mod tests {
             first_suspected: None,
             first_dead: None,
             unknown_to_all: false,
-            beliefs: Vec::new(),
+            statuses: Vec::new(),
         }
     }
 

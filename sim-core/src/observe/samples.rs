@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{Time, belief::MemberId};
+use wavetank_protocol::{Time, member::MemberId};
 
 use super::{ClusterRef, changes::Occurrence};
 use crate::{

@@ -5,7 +5,7 @@
 //! that address on arrival. A TCP connection to an abandoned address is refused if the host is
 //! still up without its process. Otherwise, the attempt gets no response.
 
-use wavetank_protocol::belief::AddressId;
+use wavetank_protocol::member::AddressId;
 
 use crate::{Slot, host::Presence, queue::MAX_SOURCES};
 

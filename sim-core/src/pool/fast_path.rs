@@ -177,10 +177,10 @@ impl Pool<'_> {
         if let Some((Class::Arrival, payload)) =
             self.kernel.queue.upcoming(RECORD_PREFETCH_DISTANCE)
             && payload & CONNECTION == 0
-            && let Some(belief) = packet::first_accusation(self.kernel.arena.get(block_of(payload)))
+            && let Some(state) = packet::first_accusation(self.kernel.arena.get(block_of(payload)))
             && let Some(Some(node)) = self.nodes.get(Endpoint::from_payload(payload).slot().index())
         {
-            node.prefetch_record(self.world.interner.belief(belief).member);
+            node.prefetch_record(self.world.interner.state(state).member);
         }
     }
 

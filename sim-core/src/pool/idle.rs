@@ -17,7 +17,7 @@
 use wavetank_applications::Config;
 use wavetank_protocol::{
     Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     message::{AckPayload, Message, MessageKind, Packet, Primary, Purpose},
     order::Permutation,
     sizes::Contents,
@@ -110,9 +110,9 @@ impl Pool<'_> {
         let HotState { probe, probe_target, awaiting_ack, .. } = *hot;
         let Some(node) = &mut self.nodes[i] else { return };
         // The node has received no updates since its ping, so its view is unchanged.
-        let belief = if awaiting_ack { self.views.get(slot, probe_target) } else { None };
+        let state = if awaiting_ack { self.views.get(slot, probe_target) } else { None };
         let config = &self.configs[self.kernel.hosts[i].hot.config as usize];
-        node.resume_probing(config, &self.world.interner, probe, belief);
+        node.resume_probing(config, &self.world.interner, probe, state);
         let (own, is_ack_timeout) = (node.next_wake(), node.next_wake_is_ack_timeout());
         let wake = own.min(self.delegate_wake(slot));
         let host = &mut self.kernel.hosts[i];
@@ -129,8 +129,8 @@ impl Pool<'_> {
         messages.next().is_some_and(|message| {
             let interner = &self.world.interner;
             message.kind() == MessageKind::User
-                || self.views.get(slot, interner.belief(message.belief()).member)
-                    != Some(message.belief())
+                || self.views.get(slot, interner.state(message.state_id()).member)
+                    != Some(message.state_id())
         })
     }
 
@@ -159,7 +159,7 @@ impl Pool<'_> {
         let is_redundant = |message: &Message| {
             let member = match message.kind() {
                 MessageKind::User => return false,
-                _ => interner.belief(message.belief()).member,
+                _ => interner.state(message.state_id()).member,
             };
             member != me
                 && (is_redundant(interner, self.views.get(slot, member), *message)

@@ -1,6 +1,6 @@
 //! Read access to simulation state for tests and `run --view`, and consistency audits.
 
-use wavetank_protocol::belief::{Belief, Interner, MemberId};
+use wavetank_protocol::member::{Interner, MemberId, MemberState};
 
 use super::{Host, Pool};
 use crate::Slot;
@@ -35,10 +35,10 @@ impl Pool<'_> {
 
     /// Returns a member's state in the view of the process on a slot, or `None` if the process is
     /// not running or does not know the member.
-    pub fn belief(&self, slot: Slot, member: MemberId) -> Option<Belief> {
+    pub fn member_state(&self, slot: Slot, member: MemberId) -> Option<MemberState> {
         self.node(slot)?;
         let id = self.views.get(slot, member)?;
-        Some(self.world.interner.belief(id))
+        Some(self.world.interner.state(id))
     }
 
     /// Counts the resources in use.

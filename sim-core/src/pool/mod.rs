@@ -45,7 +45,7 @@ use rustc_hash::FxHashMap;
 use wavetank_applications::Config;
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{AddressId, AttributesId, MemberId},
+    member::{AddressId, AttributesId, MemberId},
     message::{Envelope, Message},
     order::Permutation,
     serf::{

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AddressId, Interner, MemberId, Status},
+    member::{AddressId, Interner, MemberId, Status},
     message::{Packet, Purpose},
     swim::{Event, Outbox, ProbeEnd, Refusal, StreamAction, StreamError, StreamKind},
 };
@@ -51,7 +51,7 @@ pub enum EffectKind {
     /// or request received (4).
     Stream = 4,
     /// A member record changed.
-    Believed = 5,
+    StateChanged = 5,
     /// A member record was reaped.
     Reaped = 6,
     /// A probe ended, its direct ack timed out (16), or a suspicion timer expired (32 plus the
@@ -554,15 +554,15 @@ impl Outbox for NodeOutbox<'_> {
 /// already cover the event.
 pub fn digest_words(interner: &Interner, event: Event) -> Option<(EffectKind, u64, u64)> {
     Some(match event {
-        Event::BeliefChanged { new, from, .. } => {
+        Event::StateChanged { new, from, .. } => {
             // Hash the member state's contents, because its ID depends on the interning order.
-            let belief = interner.belief(new);
-            let attributes = interner.attributes(belief.attributes);
-            let a = u64::from(belief.member.0) << 32 | u64::from(belief.incarnation);
-            let b = (belief.status as u64) << 60
+            let state = interner.state(new);
+            let attributes = interner.attributes(state.attributes);
+            let a = u64::from(state.member.0) << 32 | u64::from(state.incarnation);
+            let b = (state.status as u64) << 60
                 | u64::from(attributes.meta) << 40
                 | u64::from(attributes.address.0) << 20;
-            (EffectKind::Believed, a, b ^ u64::from(from.0) << 1)
+            (EffectKind::StateChanged, a, b ^ u64::from(from.0) << 1)
         }
         Event::Reaped { member, .. } => (EffectKind::Reaped, member.0.into(), 0),
         Event::SuspicionExpired { member, confirmations, .. } => {

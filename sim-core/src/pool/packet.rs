@@ -4,7 +4,7 @@
 //! remaining messages are gossip and user messages.
 
 use wavetank_protocol::{
-    belief::{AddressId, BeliefId, MemberId},
+    member::{AddressId, MemberId, MemberStateId},
     message::{Envelope, Message, MessageKind, Packet, Primary, Purpose},
 };
 
@@ -88,9 +88,9 @@ pub fn gossip_messages(words: &[u64]) -> Option<impl ExactSizeIterator<Item = Me
 /// Returns the member state in a packet's first message, if that is a suspect message and the
 /// packet has no primary message.
 #[inline]
-pub fn first_accusation(words: &[u64]) -> Option<BeliefId> {
+pub fn first_accusation(words: &[u64]) -> Option<MemberStateId> {
     let first = gossip_messages(words)?.next()?;
-    (first.kind() == MessageKind::Suspect).then(|| first.belief())
+    (first.kind() == MessageKind::Suspect).then(|| first.state_id())
 }
 
 /// Extracts the label and encryption key from a packet's second word.
@@ -139,7 +139,7 @@ pub fn len(words: &[u64]) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wavetank_protocol::belief::BeliefId;
+    use wavetank_protocol::member::MemberStateId;
 
     #[test]
     fn a_packet_above_16_mib_keeps_its_source() {
@@ -166,7 +166,10 @@ mod tests {
             Primary::Ack { seq: 3, payload: true },
             Primary::Nack { seq: 2 },
         ];
-        let some = [Message::alive(BeliefId(8)), Message::dead(BeliefId(9), MemberId(1_000_000))];
+        let some = [
+            Message::alive(MemberStateId(8)),
+            Message::dead(MemberStateId(9), MemberId(1_000_000)),
+        ];
         for primary in primaries {
             for messages in [&some[..], &[]] {
                 let envelope = Envelope { label: 65_535, key: 64 };

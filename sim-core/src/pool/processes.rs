@@ -4,7 +4,7 @@ use rustc_hash::FxHashMap;
 use wavetank_applications::{Config, app::quorum::Check};
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{AddressId, Attributes, AttributesId, MemberId},
+    member::{AddressId, Attributes, AttributesId, MemberId},
     rng::{CounterRng, Rng},
     serf::tags::ROLE_ONLY_PROTOCOL,
     swim::{Input, Node, StreamError},

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use rustc_hash::FxHashSet;
 use wavetank_protocol::{
-    belief::{AddressId, BeliefId, MemberId},
+    member::{AddressId, MemberId, MemberStateId},
     message::{Message, MessageKind, Packet},
     swim::{Event, StreamAction, StreamError, StreamKind, StreamMessage},
     tables::Tables,
@@ -66,7 +66,7 @@ pub enum RealOutput {
 pub struct RealAgents {
     pub(super) outputs: VecDeque<RealOutput>,
     /// The suspicions that each agent has reported.
-    accusations: FxHashSet<(Slot, BeliefId)>,
+    accusations: FxHashSet<(Slot, MemberStateId)>,
 }
 
 impl Pool<'_> {
@@ -132,12 +132,12 @@ impl Pool<'_> {
         for message in packet.messages {
             if message.kind() == MessageKind::Suspect
                 && message.from() == me
-                && self.real.accusations.insert((slot, message.belief()))
+                && self.real.accusations.insert((slot, message.state_id()))
             {
                 // The agent may have learned of the failure in a push/pull sync after a partition.
                 let config = self.config(slot);
                 let after = config.push_pull_interval + config.gossip_to_the_dead_time;
-                let claim = self.world.interner.belief(message.belief());
+                let claim = self.world.interner.state(message.state_id());
                 let event =
                     Event::Accused { member: claim.member, incarnation: claim.incarnation, after };
                 let cluster = cluster_ref!(self);

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use wavetank_applications::{Config, app::Kind};
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{Attributes, AttributesId, Belief, Interner, MemberId, Status},
+    member::{Attributes, AttributesId, Interner, MemberId, MemberState, Status},
     order::Permutation,
     prefetch::advise_huge_pages,
     rng::{Rng, RngKeys, chacha},
@@ -226,23 +226,23 @@ impl Pool<'_> {
     /// other at incarnation 1, and each node's tickers are at a random point in their cycle.
     fn converge_cluster(&mut self, first: MemberId, slots: &[Slot], together: bool) {
         let members = slots.len() as u32;
-        let mut beliefs = Vec::with_capacity(slots.len());
+        let mut states = Vec::with_capacity(slots.len());
         let mut attributes = Vec::with_capacity(slots.len());
         let mut state_bytes = 0;
         for &slot in slots {
             let announced = self.initial_attributes(slot);
             let id = self.world.interner.intern_attributes(announced);
             attributes.push(id);
-            let belief = Belief {
+            let state = MemberState {
                 member: self.kernel.hosts[slot.index()].member(),
                 status: Status::Alive,
                 incarnation: 1,
                 attributes: id,
             };
-            beliefs.push(self.world.interner.intern_belief(belief));
-            state_bytes += u64::from(self.world.sizes.state_entry(&self.world.interner, belief));
+            states.push(self.world.interner.intern_state(state));
+            state_bytes += u64::from(self.world.sizes.state_entry(&self.world.interner, state));
         }
-        self.views.converge_from(first, beliefs, slots, Some(&self.world.interner));
+        self.views.converge_from(first, states, slots, Some(&self.world.interner));
         let mut serfs = self.converge_serf(slots, first, &attributes);
         let cluster_age = together.then(|| chacha(self.seed, purpose::CLUSTER_AGE).below_u64(DAY));
         let mut rng = chacha(self.seed, purpose::PHASES + (u64::from(first.0) << 32));

@@ -10,8 +10,8 @@
 
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
-    belief::AddressId,
     config::RejectReason,
+    member::AddressId,
     swim::{Input, Source, StreamError, StreamEvent, StreamKind, StreamMessage},
 };
 

@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 
 use fixedbitset::FixedBitSet;
 use wavetank_protocol::{
-    belief::{AddressId, Belief, BeliefId, Interner, MemberId, Status},
+    member::{AddressId, Interner, MemberId, MemberState, MemberStateId, Status},
     prefetch::{advise_huge_pages, prefetch},
     view::PlainTable,
 };
@@ -39,7 +39,7 @@ use push_pull::PushPullState;
 use crate::Slot;
 
 /// Sentinel state for an unknown member.
-const UNKNOWN: BeliefId = BeliefId(u32::MAX);
+const UNKNOWN: MemberStateId = MemberStateId(u32::MAX);
 /// Sentinel for the end of a column list.
 const NO_COLUMN: u32 = u32::MAX;
 /// Number of columns in a tile.
@@ -53,7 +53,7 @@ const MIN_STALE: u32 = 16;
 #[derive(Clone, Copy, Debug)]
 pub struct Baseline {
     /// The member state.
-    belief: BeliefId,
+    state: MemberStateId,
     /// The head of the member's column list.
     first_column: u32,
     /// The member's address in this state.
@@ -66,7 +66,7 @@ pub struct Baseline {
 
 impl Baseline {
     const UNKNOWN: Self = Self {
-        belief: UNKNOWN,
+        state: UNKNOWN,
         first_column: NO_COLUMN,
         address: AddressId(0),
         name_len: 0,
@@ -74,14 +74,14 @@ impl Baseline {
     };
 
     /// Creates a baseline with the given state and a column list that starts at `first_column`.
-    fn of(belief: BeliefId, first_column: u32, interner: Option<&Interner>) -> Self {
-        let Some(interner) = interner.filter(|_| belief != UNKNOWN) else {
-            return Self { belief, first_column, ..Self::UNKNOWN };
+    fn of(state: MemberStateId, first_column: u32, interner: Option<&Interner>) -> Self {
+        let Some(interner) = interner.filter(|_| state != UNKNOWN) else {
+            return Self { state, first_column, ..Self::UNKNOWN };
         };
-        let Belief { member, status, attributes, .. } = interner.belief(belief);
+        let MemberState { member, status, attributes, .. } = interner.state(state);
         let address = interner.attributes(attributes).address;
         let name_len = interner.name_len(member) as u16;
-        Self { belief, first_column, address, name_len, alive: status == Status::Alive }
+        Self { state, first_column, address, name_len, alive: status == Status::Alive }
     }
 
     /// Returns whether all nodes with a row have this state.
@@ -95,7 +95,7 @@ impl Baseline {
 #[derive(Clone, Copy, Debug)]
 struct Column {
     member: MemberId,
-    belief: BeliefId,
+    state: MemberStateId,
     /// The next column for the same member.
     next: u32,
     /// Number of rows that have this column's bit set.
@@ -166,32 +166,31 @@ impl Views {
     }
 
     /// Initializes the views of the slots in `holders` with the given states for members
-    /// `0 .. beliefs.len()`. If `interner` is `None`, the IDs are opaque references to a delegate's
+    /// `0 .. states.len()`. If `interner` is `None`, the IDs are opaque references to a delegate's
     /// records.
     pub fn converge(
         &mut self,
-        beliefs: Vec<BeliefId>,
+        states: Vec<MemberStateId>,
         holders: &[Slot],
         interner: Option<&Interner>,
     ) {
         if self.always_private {
-            self.baseline = vec![Baseline::UNKNOWN; beliefs.len()];
-            let table = PlainTable::of(beliefs);
+            self.baseline = vec![Baseline::UNKNOWN; states.len()];
+            let table = PlainTable::of(states);
             for &slot in holders {
                 self.add_private_table(slot, table.clone());
             }
             return;
         }
-        self.baseline = Vec::with_capacity(beliefs.len());
+        self.baseline = Vec::with_capacity(states.len());
         advise_huge_pages(&self.baseline);
-        self.baseline
-            .extend(beliefs.iter().map(|&belief| Baseline::of(belief, NO_COLUMN, interner)));
-        self.known_members = beliefs.len() as u32;
+        self.baseline.extend(states.iter().map(|&state| Baseline::of(state, NO_COLUMN, interner)));
+        self.known_members = states.len() as u32;
         self.row_count = holders.len() as u32;
         self.name_len = self.baseline.first().map_or(0, |baseline| baseline.name_len);
-        self.initial = FixedBitSet::with_capacity(beliefs.len());
+        self.initial = FixedBitSet::with_capacity(states.len());
         for (member, baseline) in (0..).zip(&self.baseline) {
-            let usual = baseline.belief == BeliefId(member) && baseline.alive;
+            let usual = baseline.state == MemberStateId(member) && baseline.alive;
             self.initial.set(member as usize, usual && baseline.name_len == self.name_len);
         }
     }
@@ -201,17 +200,17 @@ impl Views {
     pub fn converge_from(
         &mut self,
         first: MemberId,
-        beliefs: Vec<BeliefId>,
+        states: Vec<MemberStateId>,
         holders: &[Slot],
         interner: Option<&Interner>,
     ) {
         if first == MemberId(0) {
-            return self.converge(beliefs, holders, interner);
+            return self.converge(states, holders, interner);
         }
         for &slot in holders {
             self.start(slot);
-            for (member, &belief) in (first.0..).zip(&beliefs) {
-                self.set(slot, MemberId(member), belief);
+            for (member, &state) in (first.0..).zip(&states) {
+                self.set(slot, MemberId(member), state);
             }
         }
     }
@@ -251,9 +250,9 @@ impl Views {
     #[inline]
     pub fn baseline(&self, member: MemberId) -> Baseline {
         if self.addresses_match_members && self.initial.contains(member.index()) {
-            let (belief, address) = (BeliefId(member.0), AddressId(member.0));
+            let (state, address) = (MemberStateId(member.0), AddressId(member.0));
             return Baseline {
-                belief,
+                state,
                 first_column: NO_COLUMN,
                 address,
                 name_len: self.name_len,
@@ -272,30 +271,34 @@ impl Views {
 
     /// Returns a member's state in a slot's view, or `None` if the member is unknown.
     #[inline]
-    pub fn get(&self, slot: Slot, member: MemberId) -> Option<BeliefId> {
-        Some(self.belief_id(slot, member)).filter(|b| *b != UNKNOWN)
+    pub fn get(&self, slot: Slot, member: MemberId) -> Option<MemberStateId> {
+        Some(self.state_id(slot, member)).filter(|b| *b != UNKNOWN)
     }
 
     /// Returns a member's state in a slot's view, or [`UNKNOWN`].
     #[inline]
-    fn belief_id(&self, slot: Slot, member: MemberId) -> BeliefId {
+    fn state_id(&self, slot: Slot, member: MemberId) -> MemberStateId {
         if !self.private_tables.is_empty() && !self.has_row(slot) {
-            return self.private_belief(slot, member);
+            return self.private_state_id(slot, member);
         }
-        self.belief_with_bits(self.baseline(member), |column| self.has_bit(slot, column))
+        self.state_id_with_bits(self.baseline(member), |column| self.has_bit(slot, column))
     }
 
     #[inline(never)]
-    fn private_belief(&self, slot: Slot, member: MemberId) -> BeliefId {
+    fn private_state_id(&self, slot: Slot, member: MemberId) -> MemberStateId {
         self.private_tables[&slot].table.get(member).unwrap_or(UNKNOWN)
     }
 
     /// Returns a row's state for this baseline's member. `has_bit` reports whether the row has a
     /// column's bit set.
     #[inline]
-    fn belief_with_bits(&self, baseline: Baseline, has_bit: impl Fn(u32) -> bool) -> BeliefId {
+    fn state_id_with_bits(
+        &self,
+        baseline: Baseline,
+        has_bit: impl Fn(u32) -> bool,
+    ) -> MemberStateId {
         self.find_column(baseline.first_column, has_bit)
-            .map_or(baseline.belief, |column| self.columns[column as usize].belief)
+            .map_or(baseline.state, |column| self.columns[column as usize].state)
     }
 
     #[inline]
@@ -359,7 +362,7 @@ impl Views {
     }
 
     /// Sets a member's state in a slot's view.
-    pub fn set(&mut self, slot: Slot, member: MemberId, belief: BeliefId) {
+    pub fn set(&mut self, slot: Slot, member: MemberId, state: MemberStateId) {
         if self.baseline.len() <= member.index() {
             self.baseline.resize(member.index() + 1, Baseline::UNKNOWN);
         }
@@ -368,14 +371,14 @@ impl Views {
             let private =
                 self.private_tables.get_mut(&slot).expect("a slot with a private table has one");
             let old = private.table.get(member).unwrap_or(UNKNOWN);
-            private.table.set(member, belief);
-            private.distance += u32::from(belief != baseline.belief);
-            private.distance -= u32::from(old != baseline.belief);
+            private.table.set(member, state);
+            private.distance += u32::from(state != baseline.state);
+            private.distance -= u32::from(old != baseline.state);
             self.needs_compaction |= private.distance <= MAX_ROW_DISTANCE;
             return;
         }
         let held = self.find_column(baseline.first_column, |column| self.has_bit(slot, column));
-        if held.map_or(baseline.belief, |column| self.columns[column as usize].belief) == belief {
+        if held.map_or(baseline.state, |column| self.columns[column as usize].state) == state {
             return;
         }
         if let Some(column) = held {
@@ -384,12 +387,12 @@ impl Views {
             *word &= !bit;
             self.needs_compaction |= self.columns[column as usize].holders == 0;
         }
-        if belief != baseline.belief {
+        if state != baseline.state {
             let column = self
                 .find_column(baseline.first_column, |column| {
-                    self.columns[column as usize].belief == belief
+                    self.columns[column as usize].state == state
                 })
-                .unwrap_or_else(|| self.add_column(member, belief));
+                .unwrap_or_else(|| self.add_column(member, state));
             let (word, bit) = self.bit(slot, column);
             *word |= bit;
             let holders = &mut self.columns[column as usize].holders;
@@ -404,9 +407,9 @@ impl Views {
     }
 
     /// Adds a column with all bits clear.
-    fn add_column(&mut self, member: MemberId, belief: BeliefId) -> u32 {
+    fn add_column(&mut self, member: MemberId, state: MemberStateId) -> u32 {
         let first = self.baseline[member.index()].first_column;
-        let new = Column { member, belief, next: first, holders: 0 };
+        let new = Column { member, state, next: first, holders: 0 };
         let id = if let Some(id) = self.free_columns.pop() {
             self.columns[id as usize] = new;
             id
@@ -493,17 +496,17 @@ impl Views {
     fn merge_into_baseline(&mut self, id: u32, interner: Option<&Interner>) {
         // Member lists in flight refer to the baseline that is about to be replaced.
         self.keep_old_baseline(id);
-        let Column { member, belief, .. } = self.columns[id as usize];
-        let old = self.baseline[member.index()].belief;
+        let Column { member, state, .. } = self.columns[id as usize];
+        let old = self.baseline[member.index()].state;
         self.unlink(id);
         self.tiles[(id / TILE_COLUMNS) as usize].stale |= 1 << (id % TILE_COLUMNS);
         let first = self.baseline[member.index()].first_column;
-        self.baseline[member.index()] = Baseline::of(belief, first, interner);
+        self.baseline[member.index()] = Baseline::of(state, first, interner);
         self.known_members += u32::from(old == UNKNOWN);
-        self.known_members -= u32::from(belief == UNKNOWN);
+        self.known_members -= u32::from(state == UNKNOWN);
         for private in self.private_tables.values_mut() {
             let own = private.table.get(member).unwrap_or(UNKNOWN);
-            private.distance += u32::from(own != belief);
+            private.distance += u32::from(own != state);
             private.distance -= u32::from(own != old);
         }
     }
@@ -523,7 +526,7 @@ impl Views {
         self.has_private_table.remove(slot.index());
         self.row_count += 1;
         let differs = |m: &u32| {
-            table.get(MemberId(*m)).unwrap_or(UNKNOWN) != self.baseline[*m as usize].belief
+            table.get(MemberId(*m)).unwrap_or(UNKNOWN) != self.baseline[*m as usize].state
         };
         let differing: Vec<u32> = (0..self.baseline.len() as u32).filter(differs).collect();
         for member in differing.into_iter().map(MemberId) {
@@ -541,8 +544,8 @@ impl Views {
         for (t, (tile, word)) in self.tiles.iter().zip(self.row(slot)).enumerate() {
             each_column(t, word & tile.live, |column| {
                 let column = self.columns[column as usize];
-                let baseline = self.baseline[column.member.index()].belief;
-                known += u32::from(column.belief != UNKNOWN);
+                let baseline = self.baseline[column.member.index()].state;
+                known += u32::from(column.state != UNKNOWN);
                 known -= u32::from(baseline != UNKNOWN);
             });
         }

@@ -1,7 +1,7 @@
 //! A single node's view, backed by the shared storage.
 
 use wavetank_protocol::{
-    belief::{AddressId, BeliefId, Interner, MemberId},
+    member::{AddressId, Interner, MemberId, MemberStateId},
     order::MemberOrder,
     view::{PushPullStateId, View},
 };
@@ -18,7 +18,7 @@ pub struct NodeView<'a> {
 
 impl View for NodeView<'_> {
     #[inline]
-    fn get(&self, member: MemberId) -> Option<BeliefId> {
+    fn get(&self, member: MemberId) -> Option<MemberStateId> {
         self.views.get(self.slot, member)
     }
 
@@ -31,14 +31,14 @@ impl View for NodeView<'_> {
         }
         let baseline = self.views.baseline(member);
         if baseline.is_unanimous() && self.views.has_row(self.slot) {
-            return (baseline.belief != UNKNOWN).then_some(baseline.address);
+            return (baseline.state != UNKNOWN).then_some(baseline.address);
         }
-        let attributes = interner.belief(self.get(member)?).attributes;
+        let attributes = interner.state(self.get(member)?).attributes;
         Some(interner.attributes(attributes).address)
     }
 
-    fn set(&mut self, member: MemberId, belief: BeliefId) {
-        self.views.set(self.slot, member, belief);
+    fn set(&mut self, member: MemberId, state: MemberStateId) {
+        self.views.set(self.slot, member, state);
     }
 
     fn forget(&mut self, member: MemberId) {
@@ -64,7 +64,7 @@ impl View for NodeView<'_> {
         &mut self,
         theirs: PushPullStateId,
         also: &mut dyn Iterator<Item = MemberId>,
-        out: &mut Vec<(MemberId, BeliefId)>,
+        out: &mut Vec<(MemberId, MemberStateId)>,
     ) {
         let (views, slot) = (&mut *self.views, self.slot);
         let first = out.len();
@@ -74,7 +74,7 @@ impl View for NodeView<'_> {
         let theirs = &views.push_pull_states[theirs.0 as usize];
         if theirs.private_table.is_some() || !views.has_row(slot) {
             let all = (0..views.baseline.len() as u32).map(MemberId);
-            let differ = all.filter(|m| views.belief_in(theirs, *m) != views.belief_id(slot, *m));
+            let differ = all.filter(|m| views.state_id_in(theirs, *m) != views.state_id(slot, *m));
             candidates.extend(differ.map(|member| (member, false)));
         } else {
             candidates.extend(theirs.exceptions.iter().map(|(member, _)| (*member, false)));
@@ -89,9 +89,9 @@ impl View for NodeView<'_> {
         candidates.sort_unstable_by_key(|&(member, asked)| (member, !asked));
         candidates.dedup_by_key(|c| c.0);
         out.extend(candidates.iter().filter_map(|&(member, asked)| {
-            let belief = views.belief_in(theirs, member);
-            let is_wanted = belief != UNKNOWN && (asked || belief != views.belief_id(slot, member));
-            is_wanted.then_some((member, belief))
+            let state = views.state_id_in(theirs, member);
+            let is_wanted = state != UNKNOWN && (asked || state != views.state_id(slot, member));
+            is_wanted.then_some((member, state))
         }));
         theirs.order.sort_by_position(&mut out[first..], |(m, _)| *m);
         views.candidates = candidates;

@@ -5,7 +5,7 @@
 //! snapshot as an exception.
 
 use wavetank_protocol::{
-    belief::{BeliefId, MemberId},
+    member::{MemberId, MemberStateId},
     order::MemberOrder,
     view::{PlainTable, PushPullStateId, Snapshots},
 };
@@ -20,7 +20,7 @@ pub(super) struct PushPullState {
     /// The sender's row, with one word for each tile that existed at the time.
     pub(super) row: Vec<u64>,
     /// The sender's states for members whose baseline or column has changed since.
-    pub(super) exceptions: Vec<(MemberId, BeliefId)>,
+    pub(super) exceptions: Vec<(MemberId, MemberStateId)>,
     /// The sender's private table, if it had one.
     pub(super) private_table: Option<PlainTable>,
     /// The order of the sender's member list.
@@ -44,9 +44,9 @@ impl PushPullState {
 
     /// Saves a member's state as an exception unless one already exists. The oldest exception is
     /// the state that was sent.
-    fn add_exception(&mut self, member: MemberId, belief: BeliefId) {
+    fn add_exception(&mut self, member: MemberId, member_state: MemberStateId) {
         if self.exceptions.iter().all(|(m, _)| *m != member) {
-            self.exceptions.push((member, belief));
+            self.exceptions.push((member, member_state));
         }
     }
 }
@@ -61,12 +61,12 @@ impl Snapshots for Views {
         PushPullStateId(id)
     }
 
-    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, BeliefId)> {
+    fn export(&self, id: PushPullStateId) -> Vec<(MemberId, MemberStateId)> {
         let state = &self.push_pull_states[id.0 as usize];
         let all = (0..self.baseline.len() as u32).map(MemberId);
         let mut entries: Vec<_> =
-            all.map(|member| (member, self.belief_in(state, member))).collect();
-        entries.retain(|(_, belief)| *belief != UNKNOWN);
+            all.map(|member| (member, self.state_id_in(state, member))).collect();
+        entries.retain(|(_, member_state)| *member_state != UNKNOWN);
         state.order.sort_by_position(&mut entries, |(member, _)| *member);
         entries
     }
@@ -122,23 +122,23 @@ impl Views {
     }
 
     /// Returns a member's state in a snapshot.
-    pub(super) fn belief_in(&self, state: &PushPullState, member: MemberId) -> BeliefId {
+    pub(super) fn state_id_in(&self, state: &PushPullState, member: MemberId) -> MemberStateId {
         if let Some(table) = &state.private_table {
             return table.get(member).unwrap_or(UNKNOWN);
         }
-        if let Some((_, belief)) = state.exceptions.iter().find(|(m, _)| *m == member) {
-            return *belief;
+        if let Some((_, member_state)) = state.exceptions.iter().find(|(m, _)| *m == member) {
+            return *member_state;
         }
-        self.belief_with_bits(self.baseline(member), |column| state.has_bit(column))
+        self.state_id_with_bits(self.baseline(member), |column| state.has_bit(column))
     }
 
     /// Saves the state of a column that is about to be freed in every snapshot that has its bit
     /// set.
     pub(super) fn keep_freed_column(&mut self, id: u32) {
-        let Column { member, belief, .. } = self.columns[id as usize];
+        let Column { member, state: member_state, .. } = self.columns[id as usize];
         for state in self.push_pull_states.iter_mut().filter(|state| state.in_use) {
             if state.clear_bit(id) {
-                state.add_exception(member, belief);
+                state.add_exception(member, member_state);
             }
         }
     }
@@ -146,12 +146,12 @@ impl Views {
     /// Saves a member's old baseline in every snapshot that uses it, before a column replaces it.
     pub(super) fn keep_old_baseline(&mut self, id: u32) {
         let member = self.columns[id as usize].member;
-        let Baseline { belief, first_column, .. } = self.baseline[member.index()];
+        let Baseline { state: member_state, first_column, .. } = self.baseline[member.index()];
         let mut states = std::mem::take(&mut self.push_pull_states);
         let rows = states.iter_mut().filter(|s| s.in_use && s.private_table.is_none());
         for state in rows {
             if self.find_column(first_column, |column| state.has_bit(column)).is_none() {
-                state.add_exception(member, belief);
+                state.add_exception(member, member_state);
             }
             state.clear_bit(id);
         }

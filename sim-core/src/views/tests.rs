@@ -1,7 +1,7 @@
 //! Tests that shared views behave like a separate table for each node.
 
 use wavetank_protocol::{
-    belief::Attributes,
+    member::Attributes,
     order::MemberOrder,
     rng::{Rng, RngKeys},
     view::{PushPullStateId, PushPullStates, Snapshots as _, View},
@@ -43,7 +43,7 @@ fn interner(n: u32) -> Interner {
         let address = AddressId(number);
         let of = Attributes { address, meta: 0, meta_len: 0, protocol: 2 };
         let attributes = interner.intern_attributes(of);
-        interner.intern_belief(Belief {
+        interner.intern_state(MemberState {
             member,
             status: Status::Alive,
             incarnation: 1,
@@ -66,17 +66,17 @@ fn views_agree_with_tables() {
         let mut runs = vec![false; slots as usize];
         if rng.below(2) == 0 {
             let holders: Vec<Slot> = (0..slots).map(Slot).collect();
-            let beliefs: Vec<_> = (0..slots).map(BeliefId).collect();
+            let states: Vec<_> = (0..slots).map(MemberStateId).collect();
             for views in &mut stores.views {
-                views.converge(beliefs.clone(), &holders, Some(&interner));
+                views.converge(states.clone(), &holders, Some(&interner));
             }
-            stores.tables.fill(PlainTable::of(beliefs));
+            stores.tables.fill(PlainTable::of(states));
             runs.fill(true);
         }
         let mut lists: Vec<[PushPullStateId; 3]> = Vec::new();
         // Three steps in four affect the first `hot_members`, and each member has few states. As a
         // result, some states spread to all nodes and others to only a few.
-        let (beliefs_per_member, hot_members) = (1 + rng.below(4), 1 + rng.below(members));
+        let (states_per_member, hot_members) = (1 + rng.below(4), 1 + rng.below(members));
         for step in 0..4000 {
             let slot = Slot(rng.below(slots));
             if !runs[slot.index()] {
@@ -108,8 +108,8 @@ fn views_agree_with_tables() {
                     });
                     assert!(told[0] == told[2] && told[1] == told[2], "seed {seed}, step {step}");
                     if rng.below(2) == 0 {
-                        for &(member, belief) in &told[0] {
-                            stores.each(slot, |_, view| view.set(member, belief));
+                        for &(member, state) in &told[0] {
+                            stores.each(slot, |_, view| view.set(member, state));
                         }
                     }
                     if rng.below(3) == 0 {
@@ -121,15 +121,15 @@ fn views_agree_with_tables() {
                 }
                 24..30 => stores.views.iter_mut().for_each(|views| views.compact(Some(&interner))),
                 _ => {
-                    let belief = BeliefId(member.0 + 1000 * (1 + rng.below(beliefs_per_member)));
-                    stores.each(slot, |_, view| view.set(member, belief));
+                    let state = MemberStateId(member.0 + 1000 * (1 + rng.below(states_per_member)));
+                    stores.each(slot, |_, view| view.set(member, state));
                 }
             }
             let [shared, private, table] = stores.each(slot, |_, view| {
                 let mut known = Vec::new();
                 view.members(&mut known);
-                let beliefs: Vec<_> = known.iter().map(|m| view.get(*m)).collect();
-                (view.is_dense(known.len() as u32), known, beliefs)
+                let states: Vec<_> = known.iter().map(|m| view.get(*m)).collect();
+                (view.is_dense(known.len() as u32), known, states)
             });
             assert!(shared == table && private == table, "seed {seed}, step {step}");
         }
@@ -144,12 +144,12 @@ fn columns_are_reused() {
     let interner = interner(2000);
     let always_private = false;
     let mut views = Views::new(100, always_private);
-    let beliefs: Vec<_> = (0..100).map(BeliefId).collect();
+    let states: Vec<_> = (0..100).map(MemberStateId).collect();
     let holders: Vec<Slot> = Slot::all(100).collect();
-    views.converge(beliefs, &holders, Some(&interner));
+    views.converge(states, &holders, Some(&interner));
     for round in 1..200 {
         for slot in Slot::all(100) {
-            views.set(slot, MemberId(round % 7), BeliefId(1000 + round));
+            views.set(slot, MemberId(round % 7), MemberStateId(1000 + round));
         }
         views.compact(Some(&interner));
         assert!(views.baseline(MemberId(round % 7)).is_unanimous());

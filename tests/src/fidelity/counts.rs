@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use rayon::prelude::*;
-use wavetank_protocol::{Time, belief::Status, swim::Event, time::SECOND};
+use wavetank_protocol::{Time, member::Status, swim::Event, time::SECOND};
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{
     Slot,
@@ -62,11 +62,11 @@ impl Watch for MembershipEvents {
 
 impl MembershipEvents {
     fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
-        let &Event::BeliefChanged { member, old, new, .. } = event else { return };
+        let &Event::StateChanged { member, old, new, .. } = event else { return };
         let (old, new) = (
             // A member that has been dead for a while is removed from the list.
-            old.map_or(Status::Dead, |old| context.interner.belief(old).status),
-            context.interner.belief(new).status,
+            old.map_or(Status::Dead, |old| context.interner.state(old).status),
+            context.interner.state(new).status,
         );
         // Members of these clusters are numbered like their slots.
         let subject = Slot(member.0);

@@ -2,7 +2,7 @@
 
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{MemberId, Status},
+    member::{MemberId, Status},
     serf::{
         self,
         event::MemberEvent,
@@ -64,8 +64,8 @@ impl Watch for Logs {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Swim(event) => {
-                let &swim::Event::BeliefChanged { member, new, via, .. } = event else { return };
-                if via == Via::Own && context.interner.belief(new).status == Status::Suspect {
+                let &swim::Event::StateChanged { member, new, via, .. } = event else { return };
+                if via == Via::Own && context.interner.state(new).status == Status::Suspect {
                     self.lines.push((context.now, context.slot.index(), LogLine::Suspects(member)));
                 }
             }

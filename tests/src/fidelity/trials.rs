@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use rayon::prelude::*;
-use wavetank_protocol::belief::MemberId;
+use wavetank_protocol::member::MemberId;
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome, plan::Plan};
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use rayon::prelude::*;
-use wavetank_protocol::{Time, belief::MemberId};
+use wavetank_protocol::{Time, member::MemberId};
 use wavetank_scenarios::{Overrides, Source, load};
 use wavetank_sim_core::{cluster::Simulation, plan::Plan};
 

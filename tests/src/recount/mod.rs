@@ -11,7 +11,6 @@
 
 mod application_scenarios;
 mod apps;
-mod beliefs;
 pub mod campaign;
 mod changes;
 mod compare;
@@ -27,6 +26,7 @@ mod gauges;
 mod incidents;
 mod line;
 mod members;
+mod membership;
 mod periodic;
 mod queries;
 mod random_scenarios;
@@ -138,7 +138,7 @@ pub fn recount(trace: &str) -> Recount {
     let mut families: Vec<Box<dyn MetricFamily>> = vec![
         Box::<counts::Counts>::default(),
         Box::<gauges::Gauges>::default(),
-        Box::<beliefs::Beliefs>::default(),
+        Box::<membership::Membership>::default(),
         Box::<false_positives::FalsePositives>::default(),
         Box::<changes::Changes>::default(),
         Box::<convergence::Convergence>::default(),

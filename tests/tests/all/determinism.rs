@@ -110,7 +110,7 @@ fn differing(a: &Outcome, b: &Outcome) -> String {
     for (a, b) in a.curves.iter().zip(&b.curves) {
         part(&format!("curve {} {}", a.curve, a.occurrence), a == b);
     }
-    part("beliefs", a.beliefs == b.beliefs);
+    part("status timelines", a.status_timelines == b.status_timelines);
     part("troubles", a.troubles == b.troubles);
     out.truncate(8);
     out.join("\n")
@@ -190,21 +190,21 @@ impl SlotHistories {
 /// Formats a packet without interned IDs, which depend on all other nodes. For a user message, the
 /// length replaces the member.
 fn content(context: EventContext<'_>, packet: &Packet<'_>) -> String {
-    let belief = |m: &wavetank_protocol::message::Message| {
+    let state = |m: &wavetank_protocol::message::Message| {
         if m.kind() == wavetank_protocol::message::MessageKind::User {
             return (
                 m.kind(),
-                wavetank_protocol::belief::MemberId(
-                    context.interner.user_message_len(m.belief().0),
+                wavetank_protocol::member::MemberId(
+                    context.interner.user_message_len(m.state_id().0),
                 ),
                 0,
                 m.from(),
             );
         }
-        let belief = context.interner.belief(m.belief());
-        (m.kind(), belief.member, belief.incarnation, m.from())
+        let state = context.interner.state(m.state_id());
+        (m.kind(), state.member, state.incarnation, m.from())
     };
-    let messages: Vec<_> = packet.messages.iter().map(belief).collect();
+    let messages: Vec<_> = packet.messages.iter().map(state).collect();
     format!("{:?} {messages:?} {}", packet.primary, packet.len)
 }
 
@@ -226,9 +226,9 @@ impl Watch for SlotHistories {
             }
             watch::Event::Swim(event) => {
                 let what = match event {
-                    Event::BeliefChanged { old, new, from, via, .. } => {
+                    Event::StateChanged { old, new, from, via, .. } => {
                         let content = |id| {
-                            let b = context.interner.belief(id);
+                            let b = context.interner.state(id);
                             let a = context.interner.attributes(b.attributes);
                             (b.member, b.status, b.incarnation, a.address, a.meta_len)
                         };

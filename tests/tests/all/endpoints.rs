@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use wavetank_protocol::{
-    Config, Error, Key, Malformed, MemberState, Memberlist, MemberlistEvent, QueryOptions, Serf,
+    Config, Error, Key, Malformed, MemberStatus, Memberlist, MemberlistEvent, QueryOptions, Serf,
     SerfEvent, SerfStatus, Tags, Transmit,
 };
 use wavetank_tests::endpoints::memory::{Network, address, config};
@@ -55,14 +55,14 @@ fn memberlist_nodes_see_updates_leaves_and_failures() {
     network.run(40);
     let describe = |event: &MemberlistEvent| match event {
         MemberlistEvent::Updated(m) | MemberlistEvent::Left(m) => {
-            (m.address, m.state, m.meta.clone())
+            (m.address, m.status, m.meta.clone())
         }
         other => panic!("{other:?}"),
     };
     let expected = [
-        (address(1), MemberState::Alive, b"new".to_vec()),
-        (address(2), MemberState::Left, vec![2]),
-        (address(3), MemberState::Dead, vec![3]),
+        (address(1), MemberStatus::Alive, b"new".to_vec()),
+        (address(2), MemberStatus::Left, vec![2]),
+        (address(3), MemberStatus::Dead, vec![3]),
     ];
     assert_eq!(network.events[0].iter().map(describe).collect::<Vec<_>>(), expected);
     assert_eq!(network.events[2].last(), Some(&MemberlistEvent::LeaveFinished { in_time: true }));

@@ -10,7 +10,7 @@ use common::{plan_of, text};
 use proptest::prelude::*;
 use wavetank_protocol::{
     Time,
-    belief::{self as swim_belief, MemberId},
+    member::{self as swim_member, MemberId},
     serf::{
         Event, Status,
         event::{HandlerEvent, MemberEvent, QueueName},
@@ -71,10 +71,10 @@ impl Watch for Accused {
 
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         let watch::Event::Swim(event) = event else { return };
-        let is_suspect = |new| context.interner.belief(new).status == swim_belief::Status::Suspect;
+        let is_suspect = |new| context.interner.state(new).status == swim_member::Status::Suspect;
         match *event {
             swim::Event::Probed { .. } if context.slot == Slot(0) => self.probes += 1,
-            swim::Event::BeliefChanged { new, via: swim::Via::Own, .. }
+            swim::Event::StateChanged { new, via: swim::Via::Own, .. }
                 if context.slot == Slot(0) && is_suspect(new) =>
             {
                 self.suspects += 1;
@@ -221,7 +221,7 @@ fn set_tags_keeps_the_meta_tag_of_an_update() {
     let plan = plan_of("preset: serf-lan, nodes: 4", "latency: 1ms", "9s", &[update, set]);
     let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(9 * SECOND));
-    let held = sim.lan().belief(Slot(1), MemberId(0)).unwrap();
+    let held = sim.lan().member_state(Slot(1), MemberId(0)).unwrap();
     let attributes = sim.lan().interner().attributes(held.attributes);
     let tags = sim.lan().payloads().tags(attributes.meta).iter();
     assert!(tags.map(|(name, _)| name).eq(["meta", "x"]));
@@ -239,9 +239,9 @@ fn an_update_without_a_size_keeps_the_current_size() {
         let cluster = format!("{cluster}, nodes: 4");
         let plan = plan_of(&cluster, "latency: 1ms", "9s", &["at: 1s, update: node-0"]);
         let mut sim = Simulation::new(&plan, 1);
-        let before = sim.lan().belief(Slot(1), MemberId(0)).unwrap().attributes;
+        let before = sim.lan().member_state(Slot(1), MemberId(0)).unwrap().attributes;
         sim.advance(Time(9 * SECOND));
-        let after = sim.lan().belief(Slot(1), MemberId(0)).unwrap().attributes;
+        let after = sim.lan().member_state(Slot(1), MemberId(0)).unwrap().attributes;
         assert_ne!(before, after, "{cluster}");
         assert_eq!(sim.lan().interner().attributes(after).meta_len, expected, "{cluster}");
     }

@@ -12,7 +12,7 @@ use wavetank_protocol::{
     Config, Key, MemberEvent, Memberlist, MemberlistEvent, QueryOptions, Serf, SerfEvent, Tags,
 };
 use wavetank_serve::{Notice, Server};
-use wavetank_sim_core::outcome::BelievedStatus;
+use wavetank_sim_core::outcome::ObservedStatus;
 use wavetank_tests::endpoints::{Node, sockets::Agent};
 
 /// Returns a scenario with 20 nodes and fast timers. `cluster` and `config` are additional keys.
@@ -135,7 +135,7 @@ fn a_serf_node_takes_part_in_an_encrypted_cluster() {
     rig.until_logged("web left");
     assert_eq!(rig.agents[0].errors, []);
     let agents = rig.server.finish(None).real_agents.unwrap();
-    assert_eq!((agents.len(), agents[0].status), (1, BelievedStatus::Left));
+    assert_eq!((agents.len(), agents[0].status), (1, ObservedStatus::Left));
 }
 
 #[test]

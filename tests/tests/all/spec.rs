@@ -8,9 +8,8 @@ use crate::common;
 use common::plan_of;
 use wavetank_applications::Config;
 use wavetank_protocol::{
-    Time,
-    belief::{AddressId, MemberId, Status},
-    formulas,
+    Time, formulas,
+    member::{AddressId, MemberId, Status},
     swim::Event,
     time::{MILLISECOND, SECOND},
 };
@@ -36,7 +35,7 @@ impl Watch for Expiries {
 
 /// Returns each member's status in each slot's view, or `None` if the member is unknown.
 fn statuses(sim: &Simulation<'_>, slots: u32) -> Vec<Vec<Option<Status>>> {
-    let of = |slot| move |m| sim.lan().belief(Slot(slot), MemberId(m)).map(|b| b.status);
+    let of = |slot| move |m| sim.lan().member_state(Slot(slot), MemberId(m)).map(|b| b.status);
     (0..slots).map(|slot| (0..slots).map(of(slot)).collect()).collect()
 }
 
@@ -106,7 +105,7 @@ fn s10_2_a_node_that_leaves_stays_left() {
         for second in 8..=30 {
             sim.advance(Time(second * SECOND));
             for slot in Slot::all(3) {
-                let held = sim.lan().belief(slot, MemberId(1)).map(|b| b.status);
+                let held = sim.lan().member_state(slot, MemberId(1)).map(|b| b.status);
                 assert_eq!(held, Some(Status::Left), "seed {seed}, slot {slot} at {second} s");
             }
         }
@@ -145,7 +144,7 @@ fn join_or_scale_restarts_a_leaving_node() {
         let mut sim = Simulation::new(&plan, 1);
         sim.advance(Time(30 * SECOND));
         let held_alive =
-            sim.lan().belief(Slot(0), MemberId(3)).is_some_and(|b| b.status == Status::Alive);
+            sim.lan().member_state(Slot(0), MemberId(3)).is_some_and(|b| b.status == Status::Alive);
         assert_eq!([sim.lan().node(Slot(3)).is_some(), held_alive], [comes_back; 2], "{entry}");
     }
 }
@@ -157,8 +156,8 @@ fn s9_6_a_new_address_waits_for_the_old_record_to_be_reaped() {
     let plan = lan(5, "200s", &[restart]);
     let mut sim = Simulation::new(&plan, 3);
     let held = |sim: &Simulation<'_>, slot| {
-        let belief = sim.lan().belief(slot, MemberId(1))?;
-        Some((belief.status, sim.lan().interner().attributes(belief.attributes).address))
+        let state = sim.lan().member_state(slot, MemberId(1))?;
+        Some((state.status, sim.lan().interner().attributes(state.attributes).address))
     };
     sim.advance(Time(25 * SECOND));
     let address = sim.lan().host(Slot(1)).address;
@@ -182,7 +181,9 @@ fn find_each_other(preset: &str, network: &str, timeline: &[&str]) -> [bool; 2] 
     let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(60 * SECOND));
     [(0, 1), (1, 0)].map(|(slot, other)| {
-        sim.lan().belief(Slot(slot), MemberId(other)).is_some_and(|b| b.status == Status::Alive)
+        sim.lan()
+            .member_state(Slot(slot), MemberId(other))
+            .is_some_and(|b| b.status == Status::Alive)
     })
 }
 
@@ -211,7 +212,7 @@ fn a_blocked_node_is_marked_dead_even_if_its_sends_are_refused() {
     let plan = lan(5, "35s", &[block]);
     let mut sim = Simulation::new(&plan, 1);
     sim.advance(Time(35 * SECOND));
-    assert_eq!(sim.lan().belief(Slot(0), MemberId(1)).map(|b| b.status), Some(Status::Dead));
+    assert_eq!(sim.lan().member_state(Slot(0), MemberId(1)).map(|b| b.status), Some(Status::Dead));
 }
 
 /// This includes the first occurrence, if its time is random or depends on another event.
@@ -497,8 +498,9 @@ fn s30_a_missed_update_arrives_only_by_push_pull() {
         let plan = plan_of(&cluster, "latency: 1ms", "60s", &timeline);
         let mut sim = Simulation::new(&plan, 1);
         sim.advance(Time(60 * SECOND));
-        let holds =
-            |slot| sim.lan().belief(Slot(slot), MemberId(2)).map(|b| (b.status, b.incarnation));
+        let holds = |slot| {
+            sim.lan().member_state(Slot(slot), MemberId(2)).map(|b| (b.status, b.incarnation))
+        };
         assert_eq!(holds(0), Some((Status::Alive, 2)));
         assert_eq!(holds(5) == holds(0), learns, "every {interval}: {:?}", holds(5));
     }
@@ -552,8 +554,8 @@ fn s9_6_a_restarted_process_keeps_its_metadata() {
         let plan = plan_of(cluster, "latency: 1ms", "15s", timeline);
         let mut sim = Simulation::new(&plan, 1);
         let attributes = |sim: &Simulation<'_>, slot| {
-            let belief = sim.lan().belief(slot, MemberId(2)).unwrap();
-            (belief.status, belief.incarnation, belief.attributes)
+            let state = sim.lan().member_state(slot, MemberId(2)).unwrap();
+            (state.status, state.incarnation, state.attributes)
         };
         sim.advance(Time(4 * SECOND));
         let before = attributes(&sim, Slot(2)).2;

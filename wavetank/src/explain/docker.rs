@@ -18,7 +18,7 @@ use super::{
     store::{self, Replication},
 };
 use crate::trace::{
-    ContainerGone, Endpoint, LineType, MemberState, NetworkJoined, Spreads, State, Stopped,
+    ContainerGone, Endpoint, LineType, MemberStatus, NetworkJoined, Spreads, State, Stopped,
 };
 
 causes! {
@@ -153,7 +153,7 @@ fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
     };
     let mut blame = store::death(run, dead, steps)?;
     let mut states = run.about::<State>(name, dead.time..=run.end);
-    let back = states.find(|line| line.slot == dead.slot && line.new == MemberState::Alive);
+    let back = states.find(|line| line.slot == dead.slot && line.new == MemberStatus::Alive);
     steps.extend(back.map(|line| line.step(format!("Marks {name} alive again"))));
     blame.sentence += &format!(", so {} marked {name} dead and removed its endpoints", dead.node());
     Some(blame)

@@ -24,7 +24,7 @@ use super::{
     spread::{self, Journey},
 };
 use crate::trace::{
-    Expired, Leaves, Member, MemberState, Probing, Reconnecting, Refuted, Script, SendRefused,
+    Expired, Leaves, Member, MemberStatus, Probing, Reconnecting, Refuted, Script, SendRefused,
     Started, State, Stopped, Suspects, Word,
 };
 
@@ -164,7 +164,7 @@ fn splits(kind: &Kind, run: &Run, never: bool) -> Vec<Problem> {
 }
 
 pub(super) fn is_dead(line: &Seen<'_, State>) -> bool {
-    matches!(line.new, MemberState::Dead | MemberState::Left)
+    matches!(line.new, MemberStatus::Dead | MemberStatus::Left)
 }
 
 /// Returns whether a state change goes back to a claim by this node.
@@ -273,7 +273,7 @@ fn failed_probes(
     let name = &*state.about;
     // The incarnation may have had an earlier suspicion, which ended with the member dead.
     let began = run.about::<State>(name, 0..=state.time).rfind(|line| {
-        (line.new, line.incarnation) == (MemberState::Suspect, state.incarnation)
+        (line.new, line.incarnation) == (MemberStatus::Suspect, state.incarnation)
             && is_claimed_by(state, line.node())
     });
     let failed = |since| {
@@ -333,7 +333,7 @@ pub(super) fn false_positive(
 ) -> Option<Blame> {
     let (name, incarnation) = (&*dead.about, dead.incarnation?);
     let (slot, subject) = (run.slot(name)?, run.subject(name)?);
-    if dead.new == MemberState::Left {
+    if dead.new == MemberStatus::Left {
         steps.push(dead.step(format!("Marks {name} as left")));
         let script = run.script_on(slot, dead.time, |action| {
             matches!(
@@ -356,7 +356,7 @@ pub(super) fn false_positive(
     let probes = failed_probes(run, dead, steps);
     let expired = expiry(run, dead, steps)?;
     let (declarer, end) = (expired.slot, expired.time);
-    let suspected = (expired.slot, MemberState::Suspect, Some(incarnation));
+    let suspected = (expired.slot, MemberStatus::Suspect, Some(incarnation));
     let mut states = run.about::<State>(name, 0..=end);
     let since = states.rfind(|line| (line.slot, line.new, line.incarnation) == suspected)?.time;
     let mut refutations = run.lines::<Refuted>(0..=run.end);
@@ -433,7 +433,7 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     let observers = problem.observers.iter().take(3).filter_map(|name| run.slot(name));
     let states = |slot| run.about::<State>(name, 0..=until).filter(move |line| line.slot == slot);
     let returned =
-        |slot: &_| states(*slot).next_back().filter(|line| line.new == MemberState::Alive);
+        |slot: &_| states(*slot).next_back().filter(|line| line.new == MemberStatus::Alive);
     let observer =
         observers.max_by_key(|slot| returned(slot).map_or(Nanos::MAX, |line| line.time))?;
     let dead = states(observer).rfind(is_dead)?;
@@ -470,7 +470,7 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
         );
         return Some(Blame::new(REAPED, sentence).with(reaped.step(format!("Reaps {name}"))));
     }
-    let removed = states(observer).rfind(|line| line.new == MemberState::Unknown);
+    let removed = states(observer).rfind(|line| line.new == MemberStatus::Unknown);
     steps.extend(removed.map(|line| line.step(format!("Removes the record of {name}"))));
     let rejoins = config.app.filter(|app| match app.kind {
         app::Kind::UserProgram => false,
@@ -515,7 +515,7 @@ pub(super) fn detection(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<
         );
         let suspicion = Blame::new(SUSPICION, sentence);
         let suspect =
-            run.about::<State>(name, stopped.time..=until).find(|l| l.new == MemberState::Suspect);
+            run.about::<State>(name, stopped.time..=until).find(|l| l.new == MemberStatus::Suspect);
         if let Some(state) = deaths().next().or(suspect) {
             failed_probes(run, state, steps);
         }
@@ -558,7 +558,7 @@ fn failed_leave(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -
         ..=stopped.map_or(problem.from_ns, |line| line.time.saturating_sub(1)).max(leaves.time);
     let mult = (config.retransmit_mult, "retransmit_mult");
     let journey = Journey { noun: "the leave", origin, receiver, period, is_copy: None, mult };
-    if let Some(line) = dead.filter(|line| line.new == MemberState::Left) {
+    if let Some(line) = dead.filter(|line| line.new == MemberStatus::Left) {
         let sentence = format!(
             "{name} left memberlist after it had used up the transmissions that `retransmit_mult: {}` allows, before its leave intent had reached {}",
             config.retransmit_mult,
@@ -605,18 +605,18 @@ fn view(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
         && born == Some(0)
         && run.born(slot, 0).is_some();
     let latest = states().next_back();
-    let initial = if is_converged { MemberState::Alive } else { MemberState::Unknown };
+    let initial = if is_converged { MemberStatus::Alive } else { MemberStatus::Unknown };
     let state = latest.map_or(initial, |line| line.new);
     let (dead, word) = (states().rfind(is_dead), state.word());
     let changed = latest.map(|line| line.step(format!("Marks {name} {word}")));
     let mut blame = match (run.stopped(slot, at), state, dead) {
-        (Some(_), MemberState::Alive | MemberState::Suspect, _) => detection(run, problem, steps),
+        (Some(_), MemberStatus::Alive | MemberStatus::Suspect, _) => detection(run, problem, steps),
         (Some(stopped), ..) => {
             detection(run, problem, steps);
             run.stop(stopped)
         }
-        (None, MemberState::Alive, _) => Blame::new(CORRECT, format!("{name} is running")),
-        (None, MemberState::Suspect, _) => failed_probes(run, latest?, steps)?,
+        (None, MemberStatus::Alive, _) => Blame::new(CORRECT, format!("{name} is running")),
+        (None, MemberStatus::Suspect, _) => failed_probes(run, latest?, steps)?,
         (None, _, Some(dead)) if started.is_some_and(|line| line.time <= dead.time) => {
             false_positive(run, dead, steps)?
         }

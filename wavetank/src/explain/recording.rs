@@ -8,8 +8,8 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 use wavetank_applications::{Config, app, consul, raft};
 use wavetank_protocol::{
     Nanos, Time,
-    belief::MemberId,
     config::RejectReason,
+    member::MemberId,
     message::{MessageKind, Packet, Primary},
     serf::{self, payloads::SerfMessage},
     swim::{self, Source, StreamKind},
@@ -289,9 +289,9 @@ impl Recorder<'_> {
         }
         let gossip = packet.messages.iter().filter_map(|message| {
             if message.kind() != MessageKind::User {
-                let belief = context.interner.belief(message.belief());
-                let subject = self.subject(context, belief.member)?;
-                return Some(Gossip::Member(message.kind(), subject, belief.incarnation));
+                let state = context.interner.state(message.state_id());
+                let subject = self.subject(context, state.member)?;
+                return Some(Gossip::Member(message.kind(), subject, state.incarnation));
             }
             match context.payloads.message(message.user_message_id()) {
                 SerfMessage::Event { ltime, .. } => Some(Gossip::Event(ltime)),
@@ -344,7 +344,7 @@ impl Recorder<'_> {
     fn keeps_memberlist(&mut self, context: EventContext<'_>, event: &swim::Event) -> bool {
         use swim::Event;
         match *event {
-            Event::BeliefChanged { member, .. }
+            Event::StateChanged { member, .. }
             | Event::Reaped { member, .. }
             | Event::SuspicionExpired { member, .. }
             | Event::Accused { member, .. }

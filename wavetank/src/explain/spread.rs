@@ -26,7 +26,7 @@ use super::{
     recording::{Datagram, Fate, Gossip, Recording},
 };
 use crate::trace::{
-    BroadcastsPruned, HandoffDropped, Joined, Learned, LineType, MemberState, MessageDropped,
+    BroadcastsPruned, HandoffDropped, Joined, Learned, LineType, MemberStatus, MessageDropped,
     Query, Queue, QueuePruned, Script, ScriptStep, SerfVia, Spreads, Started, State, UserEvent,
 };
 
@@ -303,7 +303,7 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
         _ => {
             let is_leaving = matches!(action, Some(Action::Leave { .. }));
             let all = run.about::<State>(name, since..=until).filter(|line| {
-                (line.new == MemberState::Alive) != is_leaving && line.new != MemberState::Suspect
+                (line.new == MemberStatus::Alive) != is_leaving && line.new != MemberStatus::Suspect
             });
             ("the update", all.map(|l| (l.any(), l.via == Some(Via::PushPull))).collect(), None)
         }

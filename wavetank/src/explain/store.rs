@@ -19,7 +19,7 @@ use super::{
     spread::{self, Journey},
 };
 use crate::trace::{
-    Body, Forgets, Joined, LateLogEntry, Learned, MemberState, Spreads, State, Tag, Word,
+    Body, Forgets, Joined, LateLogEntry, Learned, MemberStatus, Spreads, State, Tag, Word,
 };
 
 /// The number of times in a period at which the network is inspected.
@@ -115,7 +115,7 @@ pub(super) fn dead<'a>(
 ) -> Option<Seen<'a, State>> {
     let born = run.born(slot, at).unwrap_or(0);
     let mut states = run.about::<State>(name, born..=at).filter(|line| line.slot == slot);
-    states.rfind(|line| line.new != MemberState::Unknown).filter(gossip::is_dead)
+    states.rfind(|line| line.new != MemberStatus::Unknown).filter(gossip::is_dead)
 }
 
 /// Explains why a node marked a member dead.

@@ -5,7 +5,7 @@ use wavetank_applications::{
     consul::{Catalog, Check, Definitions, Health, LockId, Service, ServiceId},
     raft,
 };
-use wavetank_protocol::{belief::MemberId, time::SECOND};
+use wavetank_protocol::{member::MemberId, time::SECOND};
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,

@@ -2,7 +2,7 @@
 
 use wavetank_protocol::{
     Compat, Time,
-    belief::AddressId,
+    member::AddressId,
     message::{MessageKind, Packet, Primary},
     serf::{
         event::{KeyringError, LeaveWait},
@@ -68,7 +68,7 @@ impl Log<'_> {
         let EventContext { now, payloads, .. } = context;
         let message = match (packet.primary, packet.messages) {
             (Primary::None, [one]) if one.kind() == MessageKind::User => {
-                payloads.message(one.belief().0)
+                payloads.message(one.state_id().0)
             }
             _ => SerfMessage::Foreign,
         };

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use wavetank_applications::app::ring::WALL_START;
 use wavetank_protocol::{
     Time,
-    belief::MemberId,
+    member::MemberId,
     serf::{
         self,
         event::{HandlerEvent, MemberEvent, Receipt, ReceivedMessage},

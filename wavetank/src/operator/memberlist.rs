@@ -8,8 +8,8 @@ use std::{collections::BTreeMap, fmt};
 use wavetank_applications::Config;
 use wavetank_protocol::{
     Compat, Nanos,
-    belief::{AddressId, AttributesId, Belief, BeliefId, Interner, MemberId},
     config::RejectReason,
+    member::{AddressId, AttributesId, Interner, MemberId, MemberState, MemberStateId},
     message::{MessageKind, Packet, Primary, Purpose},
     swim::{DialPurpose, Event, JoinInitiator, ProbeEnd, Refusal, Source, StreamError},
     wire::MessageType,
@@ -228,7 +228,7 @@ impl<'p> MemberlistLog<'p> {
             [one] => {
                 one.kind() == MessageKind::Suspect
                     && one.from() == me
-                    && interner.belief(one.belief()).member == target
+                    && interner.state(one.state_id()).member == target
             }
             _ => false,
         };
@@ -264,9 +264,9 @@ impl<'p> MemberlistLog<'p> {
         let name = |member| interner.name(member);
         let is_head = self.config.compat == Compat::Head;
         Some(match *event {
-            Event::BeliefChanged { member, new, .. } => {
+            Event::StateChanged { member, new, .. } => {
                 self.addresses
-                    .insert(member, address_in(interner, interner.belief(new).attributes)?);
+                    .insert(member, address_in(interner, interner.state(new).attributes)?);
                 return None;
             }
             Event::Probing { seq, score, .. } => {
@@ -301,7 +301,7 @@ impl<'p> MemberlistLog<'p> {
                         format!("Refuting a {kind} message (from: {})", name(message.from()))
                     }
                     MessageKind::Alive | MessageKind::User => {
-                        self.refuted_alive(interner, interner.belief(message.belief()), held)
+                        self.refuted_alive(interner, interner.state(message.state_id()), held)
                     }
                 };
                 (Level::Warn, text)
@@ -321,7 +321,7 @@ impl<'p> MemberlistLog<'p> {
                 (Level::Warn, format!("Got ping for unexpected node {quote}{target}{quote} {from}"))
             }
             Event::Conflict { member, claimed, held } => {
-                let held = interner.belief(held);
+                let held = interner.state(held);
                 let mine = self.address_text(address_in(interner, held.attributes)?);
                 let text = format!(
                     "Conflicting address for {}. Mine: {mine} Theirs: {} Old state: {}",
@@ -332,7 +332,7 @@ impl<'p> MemberlistLog<'p> {
                 (Level::Err, text)
             }
             Event::Reclaimed { held, to } => {
-                let held = interner.belief(held);
+                let held = interner.state(held);
                 let from = self.address_text(address_in(interner, held.attributes)?);
                 let (name, to) = (name(held.member), self.address_text(to));
                 let text =
@@ -412,8 +412,13 @@ impl<'p> MemberlistLog<'p> {
     }
 
     /// Returns the line for refuting the alive message `claim`. `held` is the node's current state.
-    fn refuted_alive(&self, interner: &Interner, claim: Belief, held: BeliefId) -> String {
-        let held = interner.belief(held);
+    fn refuted_alive(
+        &self,
+        interner: &Interner,
+        claim: MemberState,
+        held: MemberStateId,
+    ) -> String {
+        let held = interner.state(held);
         let theirs = interner.attributes(claim.attributes);
         let own = interner.attributes(held.attributes);
         // The delegate's minimum, maximum and current protocol versions.

@@ -1,13 +1,13 @@
 //! The tables that the commands of an agent print (serf 13.1).
 
-use crate::trace::{MemberState, Word, date};
+use crate::trace::{MemberStatus, Word, date};
 use wavetank_applications::app::{
     Entry,
     quorum::required_replicas,
     ring::{Instance, InstanceState, write_time},
 };
 use wavetank_protocol::{
-    belief::{AddressId, AttributesId, Interner, MemberId},
+    member::{AddressId, AttributesId, Interner, MemberId},
     serf::{self, event::QueueName, payloads::PayloadTable},
     time::SECOND,
 };
@@ -43,9 +43,9 @@ pub(super) fn raft_peers(sim: &Simulation<'_>, slot: Slot, port: u16) -> Vec<Str
 pub(super) fn members(sim: &Simulation<'_>, slot: Slot, port: u16) -> Vec<String> {
     let interner = sim.lan().interner();
     let rows = (0..interner.member_count()).map(MemberId).filter_map(|member| {
-        let belief = sim.lan().belief(slot, member)?;
-        let status = MemberState::from(belief.status).word().to_owned();
-        Some(row(interner, port, member, belief.attributes, status, |_| String::new()))
+        let state = sim.lan().member_state(slot, member)?;
+        let status = MemberStatus::from(state.status).word().to_owned();
+        Some(row(interner, port, member, state.attributes, status, |_| String::new()))
     });
     table(rows.collect())
 }

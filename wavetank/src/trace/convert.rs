@@ -8,8 +8,8 @@ use wavetank_applications::{
     raft,
 };
 use wavetank_protocol::{
-    belief::{AttributesId, Interner, MemberId, Status},
     formulas::expected_confirmations,
+    member::{AttributesId, Interner, MemberId, Status},
     message::{Message, MessageKind, Packet, Primary},
     serf::{
         self,
@@ -29,7 +29,7 @@ use super::{
     Filter, LineKind, date,
     line::{
         self, AlertStep, Body, Caller, CatalogChange, Handled, HandlerStep, Head, LeaderStatus,
-        Line, Listing, MemberState, QueueKind, Resolver, ScriptStep, SerfMessage, SerfVia,
+        Line, Listing, MemberStatus, QueueKind, Resolver, ScriptStep, SerfMessage, SerfVia,
         SyncScope,
     },
     network::{self, RoundTrips},
@@ -273,8 +273,8 @@ fn packet(interner: &Interner, packet: &Packet<'_>) -> line::Packet {
         Primary::Nack { seq } => (Head::Nack, Some(seq), None, None),
     };
     let message = |own: &Message| {
-        let (message, id) = (own.kind(), own.belief());
-        let state = (message != MessageKind::User).then(|| interner.belief(id));
+        let (message, id) = (own.kind(), own.state_id());
+        let state = (message != MessageKind::User).then(|| interner.state(id));
         let (about, incarnation) = state.map(|s| (name(s.member), s.incarnation)).unzip();
         let by = (state.is_some() && message != MessageKind::Alive).then(|| name(own.from()));
         line::Message { message, number: state.is_none().then_some(id.0), about, incarnation, by }
@@ -286,7 +286,7 @@ fn packet(interner: &Interner, packet: &Packet<'_>) -> line::Packet {
 const fn memberlist_kind(event: &swim::Event) -> LineKind {
     use swim::Event as E;
     match event {
-        E::BeliefChanged { .. } | E::Reaped { .. } => LineKind::State,
+        E::StateChanged { .. } | E::Reaped { .. } => LineKind::State,
         E::Probing { .. } | E::IndirectProbe { .. } | E::Probed { .. } => LineKind::Probe,
         E::Accused { .. }
         | E::Confirmed { .. }
@@ -301,16 +301,16 @@ const fn memberlist_kind(event: &swim::Event) -> LineKind {
 fn memberlist_body(interner: &Interner, event: &swim::Event) -> Option<Body> {
     use swim::Event as E;
     let name = |member| name(interner, member);
-    let state = |id| MemberState::from(interner.belief(id).status);
-    let if_alive = |id| Some(interner.belief(id)).filter(|own| own.status == Status::Alive);
+    let state = |id| MemberStatus::from(interner.state(id).status);
+    let if_alive = |id| Some(interner.state(id)).filter(|own| own.status == Status::Alive);
     Some(convert! { *event, {
-        E::BeliefChanged { member, old, new, from, via } => State {
-            about: name(member), old: old.map_or(MemberState::Unknown, state), new: state(new),
-            incarnation: Some(interner.belief(new).incarnation), by: Some(name(from)), via: Some(via),
+        E::StateChanged { member, old, new, from, via } => State {
+            about: name(member), old: old.map_or(MemberStatus::Unknown, state), new: state(new),
+            incarnation: Some(interner.state(new).incarnation), by: Some(name(from)), via: Some(via),
             attributes: if_alive(new).map(|own| attributes(interner, own.attributes))
         }
         E::Reaped { member, old } => State {
-            about: name(member), old: state(old), new: MemberState::Unknown, incarnation: None, attributes: None, by: None, via: None
+            about: name(member), old: state(old), new: MemberStatus::Unknown, incarnation: None, attributes: None, by: None, via: None
         }
         E::Confirmed { member, from } => Confirmed { about: name(member), by: name(from) }
         E::SuspicionExpired { member, confirmations, expected, since } => Expired { about: name(member), confirmations, expected, since_ns: since.0 }
@@ -334,7 +334,7 @@ fn memberlist_body(interner: &Interner, event: &swim::Event) -> Option<Body> {
         E::StreamPingFailed { why, .. } => StreamPingFailed { why }
         E::MergeRefused { member, why } => MergeRefused { about: name(member), conflict: why }
         E::Misaddressed { target, .. } => Misaddressed { about: name(target) }
-        E::Reclaimed { held, .. } => NameTakenOver { about: name(interner.belief(held).member) }
+        E::Reclaimed { held, .. } => NameTakenOver { about: name(interner.state(held).member) }
     } else {
         // TCP connections have lines of their own kind.
         E::Dialled { .. } | E::Connected { .. } => return None,

@@ -12,8 +12,8 @@ use wavetank_applications::{
 };
 use wavetank_protocol::{
     Nanos,
-    belief::Status,
     config::RejectReason,
+    member::Status,
     message::{MessageKind, Purpose},
     serf::{
         self,
@@ -178,7 +178,7 @@ lines! {
     // memberlist
     Converged "known to each other" { nodes: Vec<Name> }
     State {
-        about: Name, old: MemberState, new: MemberState, incarnation: Option<u32>, attributes: Option<Attributes>,
+        about: Name, old: MemberStatus, new: MemberStatus, incarnation: Option<u32>, attributes: Option<Attributes>,
         by: Option<Name>, via: Option<Via>
     }
     Probing "begun" { about: Name, seq: u32, health: u32 }
@@ -192,7 +192,7 @@ lines! {
     HealthScore { old: u32, new: u32 }
     Queue { queue: QueueKind, depth: u32 }
     Timer {}
-    Accepted "accepted" { message: MemberState }
+    Accepted "accepted" { message: MemberStatus }
     Conflict "conflict" { about: Name, address: String }
     NameTakenOver "name taken over" { about: Name }
     Misaddressed "ping for another name" { about: Name }
@@ -387,7 +387,7 @@ words! {
 enums! {
     Start { Converged = "converged", Empty = "empty", Joining = "joining" }
     ScriptStep { Acts(action: &'static str) = action, Continues = "goes on", Ends = "end" }
-    MemberState { Alive = "alive", Suspect = "suspect", Dead = "dead", Left = "left", Unknown = "unknown" }
+    MemberStatus { Alive = "alive", Suspect = "suspect", Dead = "dead", Left = "left", Unknown = "unknown" }
     Head { None = "none", Ping = "ping", IndirectPing = "indirect-ping", Ack = "ack", Nack = "nack" }
     QueueKind { Memberlist = "memberlist", Serf(queue: QueueName) = queue.word(), Application = "broadcast" }
     SerfVia { Own = "own", Gossip = "gossip", PushPull = "push/pull" }
@@ -406,7 +406,7 @@ enums! {
     Listing { Listed = "instance listed", Unlisted = "instance unlisted", Deregistered = "instance deregistered" }
 }
 
-impl From<Status> for MemberState {
+impl From<Status> for MemberStatus {
     fn from(status: Status) -> Self {
         match status {
             Status::Alive => Self::Alive,

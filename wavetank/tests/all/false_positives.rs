@@ -294,7 +294,7 @@ fn an_incident_uses_the_observer_names_of_its_time() {
 fn a_node_that_stops_before_an_update_is_not_an_observer() {
     let report = run(GROUPS, "{}", "  - {at: 10s, crash: a-3}\n  - {at: 11s, crash: a-1}");
     for run in &report.runs {
-        let observers = run.beliefs[0].observers.iter().map(|(name, _)| name.as_str());
+        let observers = run.status_timelines[0].observers.iter().map(|(name, _)| name.as_str());
         let observers: Vec<&str> = observers.collect();
         assert!(observers.len() == 4 && !observers.contains(&"a-1"), "{observers:?}");
     }

@@ -184,7 +184,7 @@ fn run(text: &str, seed: u64) -> Result<String, String> {
     let replay = recorder.replay(&checked.plan, &outcome);
     let RunWithCurves { mut run, curves } = outcome.into();
     run.delays = Delays::new(curves.iter().map(|(name, curve)| (name.as_str(), curve)));
-    run.beliefs.clear();
+    run.status_timelines.clear();
     let is_update = |occurrence: &str| {
         let id = occurrence.split_once('#').map_or(occurrence, |(id, _)| id);
         replay.entries.iter().any(|event| event.verb == "update" && event.entry == id)

@@ -1,7 +1,7 @@
 //! Settling at startup, and reconnecting to lost peers (`cluster/cluster.go`).
 
 use wavetank_protocol::{
-    belief::AddressId,
+    member::AddressId,
     swim::{self, JoinInitiator},
     time::{MINUTE, NEVER, Nanos, SECOND, Time},
     view::View,
@@ -136,7 +136,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 self.app.alertmanager.peers.joining[usize::from(is_refresh)] = false;
                 return;
             }
-            swim::Event::BeliefChanged { member, .. } if member != self.app.me => member,
+            swim::Event::StateChanged { member, .. } if member != self.app.me => member,
             _ => return,
         };
         let is_member = self.is_member(member);

@@ -1,7 +1,7 @@
 //! Handling of nodes that fail, recover or are replaced (`nodemgmt.go`), and reconnecting to them.
 
 use wavetank_protocol::{
-    belief::{AddressId, MemberId, Status},
+    member::{AddressId, MemberId, Status},
     rng::Rng,
     swim::{self, JoinInitiator},
     time::{HOUR, Nanos, SECOND, Time},
@@ -40,10 +40,10 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                     self.sync_with(member);
                 }
             }
-            swim::Event::BeliefChanged { member, old, new, .. } if member != self.app.me => {
-                let was_there = old.is_some_and(|old| is_there(interner.belief(old).status));
-                let status = interner.belief(new).status;
-                let address = interner.attributes(interner.belief(new).attributes).address;
+            swim::Event::StateChanged { member, old, new, .. } if member != self.app.me => {
+                let was_there = old.is_some_and(|old| is_there(interner.state(old).status));
+                let status = interner.state(new).status;
+                let address = interner.attributes(interner.state(new).attributes).address;
                 if is_there(status) == was_there {
                     return;
                 }

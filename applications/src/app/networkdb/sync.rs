@@ -1,7 +1,7 @@
 //! Bulk syncs, in which two nodes exchange all endpoints of their shared networks over TCP.
 
 use wavetank_protocol::{
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     time::{Nanos, SECOND, Time},
 };
 

@@ -9,8 +9,8 @@ use wavetank::{
     applications::{Config, app::Kind},
     protocol::{
         Nanos,
-        belief::{AddressId, Attributes, Belief, Interner, MemberId, Status},
         formulas::{push_pull_scale, retransmit_limit, suspicion_limits, suspicion_timeout},
+        member::{AddressId, Attributes, Interner, MemberId, MemberState, Status},
         serf::{
             self as serf_layer,
             wire::len::{COORDINATE, StateLen, status_entry},
@@ -291,7 +291,7 @@ fn state_len(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_b
             protocol: config.protocol_version,
         };
         let attributes = interner.intern_attributes(attributes);
-        interner.intern_belief(Belief {
+        interner.intern_state(MemberState {
             member,
             status: Status::Alive,
             incarnation: 1,
@@ -299,9 +299,10 @@ fn state_len(config: &Config, n: u32, address_bytes: u8, meta_bytes: u16, name_b
         });
     }
     let mut sizes = sizes::Sizes::default();
-    let attributes = wavetank::protocol::belief::AttributesId(0);
-    let belief = Belief { member: MemberId(0), status: Status::Alive, incarnation: 1, attributes };
-    let entries = u64::from(n) * u64::from(sizes.state_entry(&interner, belief));
+    let attributes = wavetank::protocol::member::AttributesId(0);
+    let state =
+        MemberState { member: MemberId(0), status: Status::Alive, incarnation: 1, attributes };
+    let entries = u64::from(n) * u64::from(sizes.state_entry(&interner, state));
     let serf_state = config.serf.map(|serf| serf_state(&serf, n, name_bytes));
     let contents =
         sizes::Contents { interner: &interner, delegates: &serf_layer::Shared::default() };

@@ -7,7 +7,7 @@
 //! during a run, so each node uses a hash table instead.
 
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     prefetch::{advise_huge_pages, prefetch},
     table::{Table, TableRecord},
 };

@@ -22,7 +22,7 @@ use super::{
     seconds,
 };
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     message::AckPayload,
     prefetch::prefetch,
     rng::RngKeys,

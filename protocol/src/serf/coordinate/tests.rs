@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    belief::MemberId,
+    member::MemberId,
     rng::{CounterRng, RngKeys},
     time::{SECOND, Time},
 };

@@ -11,8 +11,8 @@ use super::{
     wire::{self, FLAG_ACK, StateLen, len},
 };
 use crate::{
-    belief::PORT,
     config::{Compat, Config},
+    member::PORT,
     sizes::{Contents, SharedDelegateData},
     swim::Includes,
     view::View,

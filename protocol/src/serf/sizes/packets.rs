@@ -8,8 +8,8 @@
 //! packets and use a length instead of a shape.
 
 use crate::{
-    belief::{MemberId, PORT},
     config::Compat,
+    member::{MemberId, PORT},
     rng::{CounterRng, Rng},
     serf::{
         Shared,

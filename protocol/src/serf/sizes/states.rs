@@ -9,8 +9,8 @@
 use rustc_hash::FxHashMap;
 
 use crate::{
-    belief::MemberId,
     config::Compat,
+    member::MemberId,
     rng::{CounterRng, Rng, RngKeys},
     serf::{
         Shared,

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    belief::{AddressId, BeliefId, Interner, MemberId, Status},
+    member::{AddressId, Interner, MemberId, MemberStateId, Status},
     message::{Message, OutgoingPacket, Primary},
     rng::{CounterRng, Rng, RngKeys},
     serf::{
@@ -55,7 +55,7 @@ fn encode_content(contents: Contents<'_, Shared>, message_id: u32, out: &mut Vec
 /// A cluster whose packets and states are compressed.
 struct SerfCluster {
     interner: Interner,
-    beliefs: Vec<BeliefId>,
+    states: Vec<MemberStateId>,
     serf: Shared,
     rng: CounterRng,
 }
@@ -66,8 +66,8 @@ impl SerfCluster {
     }
 
     fn sized(members: u32, names: Names, metas: &[u16], address_bytes: u8) -> Self {
-        let (interner, beliefs) = cluster(names, members, metas, address_bytes);
-        Self { interner, beliefs, serf: Shared::default(), rng: RngKeys::new(6).stream(0) }
+        let (interner, states) = cluster(names, members, metas, address_bytes);
+        Self { interner, states, serf: Shared::default(), rng: RngKeys::new(6).stream(0) }
     }
 
     fn contents(&self) -> Contents<'_, Shared> {
@@ -162,7 +162,7 @@ impl SerfCluster {
                 if with_claims {
                     messages.extend(members.iter().map(|m| {
                         if kind < 2 {
-                            Message::alive(self.beliefs[m.index()])
+                            Message::alive(self.states[m.index()])
                         } else {
                             Message::dead(self.interner.intern_accusation(*m, Status::Dead, 1), *m)
                         }
@@ -241,15 +241,20 @@ impl SerfCluster {
     /// Returns the exact compressed length of a state with its member list, and the inputs of the
     /// estimate: the [`StateLen`] and the length of the list.
     fn state(&mut self, text_kind: u32, of: &StateShape) -> (u64, StateLen, u64) {
-        let mut order = self.beliefs[..of.members as usize].to_vec();
+        let mut order = self.states[..of.members as usize].to_vec();
         self.rng.shuffle(&mut order);
         let mut list = Vec::new();
         let mut meta = Vec::new();
         for &id in &order {
-            let belief = self.interner.belief(id);
-            let attributes = self.interner.attributes(belief.attributes);
+            let member_state = self.interner.state(id);
+            let attributes = self.interner.attributes(member_state.attributes);
             content::meta(attributes.meta, attributes.meta_len, &mut meta);
-            content::node_state(node_info(&self.interner, belief.member), 1, &meta, &mut list);
+            content::node_state(
+                node_info(&self.interner, member_state.member),
+                1,
+                &meta,
+                &mut list,
+            );
         }
         let clock = u64::from(of.clock);
         let event_clock = 1 + u64::from(of.events);
@@ -283,7 +288,7 @@ impl SerfCluster {
             state.events[ltime as usize] = Some(EventsAtTime { ltime, events: vec![event] });
         }
         for (i, id) in order.into_iter().enumerate() {
-            let member = self.interner.belief(id).member;
+            let member = self.interner.state(id).member;
             let name = self.interner.name(member).as_bytes();
             let ltime = self.rng.below(of.clock).into();
             len.members += 1;

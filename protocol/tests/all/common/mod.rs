@@ -2,9 +2,11 @@
 
 use wavetank_protocol::{
     Nanos, Quirks, Time,
-    belief::{AddressId, Attributes, AttributesId, Belief, BeliefId, Interner, MemberId, Status},
     config::Config,
     formulas,
+    member::{
+        AddressId, Attributes, AttributesId, Interner, MemberId, MemberState, MemberStateId, Status,
+    },
     message::{Envelope, Message, Packet, Primary, Purpose},
     order::MemberOrder,
     queue::{Broadcast, BroadcastQueue, Budget},
@@ -102,18 +104,18 @@ impl LoneNode {
     /// `strangers` members are unknown to it. Its tickers started at time 0.
     pub fn converged(config: Config, known: u32, strangers: u32) -> Self {
         let mut world = World::new(interner(known + strangers), RngKeys::new(7));
-        let mut beliefs = Vec::new();
+        let mut states = Vec::new();
         let mut state_bytes = 0;
         for m in 0..known {
             let attributes = attributes(&mut world.interner, m, 0);
             let (member, status) = (MemberId(m), Status::Alive);
-            let belief = Belief { member, status, incarnation: 1, attributes };
-            state_bytes += u64::from(world.sizes.state_entry(&world.interner, belief));
-            beliefs.push(world.interner.intern_belief(belief));
+            let state = MemberState { member, status, incarnation: 1, attributes };
+            state_bytes += u64::from(world.sizes.state_entry(&world.interner, state));
+            states.push(world.interner.intern_state(state));
         }
         let start =
             ConvergedStart { ticker_age: 0, members: known, state_bytes, cluster_age: None };
-        Self::start(config, world, PlainTable::of(beliefs), |env, identity| {
+        Self::start(config, world, PlainTable::of(states), |env, identity| {
             Node::converged(env, identity, start)
         })
     }
@@ -236,10 +238,10 @@ impl LoneNode {
         incarnation: u32,
         address: u32,
         meta: u32,
-    ) -> BeliefId {
+    ) -> MemberStateId {
         let attributes = attributes(&mut self.world.interner, address, meta);
         let member = MemberId(member);
-        self.world.interner.intern_belief(Belief { member, status, incarnation, attributes })
+        self.world.interner.intern_state(MemberState { member, status, incarnation, attributes })
     }
 
     pub fn suspect(&mut self, member: u32, incarnation: u32, from: u32) -> Message {
@@ -256,12 +258,12 @@ impl LoneNode {
 
     /// Builds a push/pull state with these records in random order. If a member appears twice, the
     /// last record wins.
-    pub fn list(&mut self, states: &[BeliefId]) -> PushPullStateId {
+    pub fn list(&mut self, states: &[MemberStateId]) -> PushPullStateId {
         let mut table = PlainTable::default();
         let mut order = MemberOrder::default();
         let mut rng = RngKeys::new(1).stream(0);
         for &id in states {
-            let member = self.world.interner.belief(id).member;
+            let member = self.world.interner.state(id).member;
             if table.get(member).is_none() {
                 order.insert(member, &mut rng);
             }
@@ -272,8 +274,8 @@ impl LoneNode {
 
     /// The node's record of a member: status and incarnation.
     pub fn record(&self, member: u32) -> Option<(Status, u32)> {
-        let belief = self.world.interner.belief(self.table.get(MemberId(member))?);
-        Some((belief.status, belief.incarnation))
+        let state = self.world.interner.state(self.table.get(MemberId(member))?);
+        Some((state.status, state.incarnation))
     }
 
     /// Returns the node's queued broadcasts in order, each with its transmit count.

@@ -6,7 +6,7 @@
 use expect_test::expect;
 use wavetank_sim_core::{
     metrics,
-    outcome::{self, BeliefTimeline, BelievedStatus, Counter, Curve, Gauge, Outcome, Sample},
+    outcome::{self, Counter, Curve, Gauge, ObservedStatus, Outcome, Sample, StatusTimeline},
     threshold::Threshold,
 };
 
@@ -76,15 +76,15 @@ fn outcome(seed: u64, detected: Option<u64>, false_positives: u64) -> Outcome {
                 (6_400_000_000, 63.0),
             ],
         }],
-        beliefs: vec![BeliefTimeline {
+        status_timelines: vec![StatusTimeline {
             occurrence: "crash-1".into(),
             subject: "a-0".into(),
             at: 10_000_000_000,
             observers: vec![(
                 "b-1".into(),
                 vec![
-                    (10_000_000_000, BelievedStatus::Alive),
-                    (16_000_000_000, BelievedStatus::Dead),
+                    (10_000_000_000, ObservedStatus::Alive),
+                    (16_000_000_000, ObservedStatus::Dead),
                 ],
             )],
         }],

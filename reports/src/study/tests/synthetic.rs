@@ -128,7 +128,7 @@ fn outcome(value_indices: &[usize], seed: u64, misses: bool) -> Outcome {
             max: bytes * 1.3,
         }],
         curves: vec![],
-        beliefs: vec![],
+        status_timelines: vec![],
         troubles: vec![],
         ..Outcome::default()
     }

@@ -5,7 +5,7 @@
 
 use wavetank_applications::Config;
 use wavetank_protocol::{
-    belief::PORT,
+    member::PORT,
     serf::{self, filter::Filter, payloads::Tags, wire},
 };
 use wavetank_sim_core::plan::{

@@ -16,7 +16,7 @@ use wavetank_applications::{
 };
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{AddressId, Attributes, AttributesId},
+    member::{AddressId, Attributes, AttributesId},
     message::AckPayload,
     prefetch::prefetch,
     rng::RngKeys,

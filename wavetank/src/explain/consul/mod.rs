@@ -24,7 +24,7 @@ use super::{
     gossip,
     recording::{Recording, node_of},
 };
-use crate::trace::{LeaderStatus, MemberState, RaftView, State};
+use crate::trace::{LeaderStatus, MemberStatus, RaftView, State};
 use servers::Servers;
 
 causes! {
@@ -234,7 +234,7 @@ fn declared_dead(run: &Recording<'_>, name: &str, observer: Slot, at: Nanos) -> 
         blame.steps.truncate(2);
         // Of the rest of the chain, only the expired suspicion is shown.
         let mut steps = Vec::new();
-        if dead.new == MemberState::Dead {
+        if dead.new == MemberStatus::Dead {
             gossip::expiry(run, dead, &mut steps);
         }
         Some(blame.and(steps.into_iter().take(1)))

@@ -4,7 +4,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use wavetank_applications::app::{Entry, Event, Kind, ReceivedVia};
-use wavetank_protocol::{Nanos, Time, belief::MemberId};
+use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use super::{endpoints::Endpoints, quorum::QuorumLosses};
 use crate::{

@@ -17,7 +17,7 @@ use wavetank_applications::app::{
 };
 use wavetank_protocol::{
     NEVER, Nanos, Time,
-    belief::{AddressId, MemberId},
+    member::{AddressId, MemberId},
     message::{Message, MessageKind, Packet},
     swim::{Env, Node, Outbox},
     time::SECOND,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_applications::app::Kind;
-use wavetank_protocol::{Time, belief::MemberId};
+use wavetank_protocol::{Time, member::MemberId};
 
 use crate::{
     Slot, metrics,

@@ -12,7 +12,7 @@ use rand_chacha::ChaCha12Rng;
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
     Nanos, Time,
-    belief::{AddressId, Attributes, AttributesId, MemberId},
+    member::{AddressId, Attributes, AttributesId, MemberId},
     message::AckPayload,
     rng::{Rng, RngKeys, chacha},
     serf::{

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::{Time, belief::MemberId, serf::Status};
+use wavetank_protocol::{Time, member::MemberId, serf::Status};
 
 use crate::{
     Slot, metrics,

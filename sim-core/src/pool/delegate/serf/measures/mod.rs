@@ -10,7 +10,7 @@ mod queries;
 
 use wavetank_protocol::{
     Time,
-    belief::MemberId,
+    member::MemberId,
     serf::{
         Event, Status,
         event::{HandlerEvent, MemberEvent, Receipt},
@@ -263,7 +263,7 @@ impl MetricsCollector {
         serf.on_event(slot, event, &self.reachability, cluster);
         let has_complete = serf.spreads.has_complete();
         if let Event::Member { kind: MemberEvent::Failed, member, .. } = *event
-            && let subject = self.subject_slot(member, cluster.belief(slot, member), cluster)
+            && let subject = self.subject_slot(member, cluster.member_state(slot, member), cluster)
             && self.called_leave.contains(&(subject, member))
         {
             self.leave_failed(member, slot, cluster.now, cluster.hosts.len());

@@ -7,7 +7,7 @@
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{
     Nanos, Time,
-    belief::MemberId,
+    member::MemberId,
     serf::{event::Receipt, lamport::LTime},
 };
 

@@ -3,8 +3,8 @@
 import { unpackBytes } from "./packed.js";
 
 /** Member states, in the order of their numeric codes. */
-export const BELIEFS = ["alive", "suspect", "dead", "left", "unknown", "stopped"];
-const [ALIVE, SUSPECT, DEAD, , UNKNOWN, STOPPED] = BELIEFS.keys();
+export const STATES = ["alive", "suspect", "dead", "left", "unknown", "stopped"];
+const [ALIVE, SUSPECT, DEAD, , UNKNOWN, STOPPED] = STATES.keys();
 // Codes for other kinds of change (see `reports/src/replay.rs`).
 const STARTS = 6, KNOWS_ALL = 7, FREEZES = 8, THAWS = 9, RENAMED = 10;
 const SPREADS = 11, AWAITS = 12, HAS = 13, NOTIFIES = 14, WITHDRAWS = 15;
@@ -13,7 +13,7 @@ const SPREADS = 11, AWAITS = 12, HAS = 13, NOTIFIES = 14, WITHDRAWS = 15;
 export const AWAITED = 1, HELD = 2, NOTIFIED = 3;
 
 /** Replays a run's changes up to a given time, and stores the resulting views and message states. */
-export class Beliefs {
+export class Views {
   constructor(replay) {
     this.names = replay.names;
     this.size = replay.names.length;
@@ -51,7 +51,7 @@ export class Beliefs {
     this.began = new Float32Array(this.size ** 2);
     this.frozen = new Uint8Array(this.size);
     /** Number of entries in each state, excluding each node's entry for itself. */
-    this.counts = BELIEFS.map(() => 0);
+    this.counts = STATES.map(() => 0);
     this.counts[STOPPED] = this.size * (this.size - 1);
     /** Message states, with one row per message. The next fields count pending nodes and sent notifications. */
     this.copies = new Uint8Array(this.messages.length * this.size);
@@ -118,14 +118,14 @@ export class Beliefs {
     return this.awaited[message] > 0 || (notifications !== null && this.notified[message] > notifications);
   }
 
-  set(observer, subject, belief) {
+  set(observer, subject, state) {
     const cell = observer * this.size + subject;
     if (observer !== subject) {
       this.counts[this.held[cell]]--;
-      this.counts[belief]++;
+      this.counts[state]++;
     }
-    if (this.held[cell] !== belief) this.began[cell] = this.now;
-    this.held[cell] = belief;
+    if (this.held[cell] !== state) this.began[cell] = this.now;
+    this.held[cell] = state;
   }
 
   /** Returns whether the node at this index is running. */

@@ -1,9 +1,9 @@
 //! Members and member states, interned once for all nodes.
 //!
-//! A `Belief` is a member state as one node sees it: status, incarnation and attributes. Most nodes
+//! A `MemberState` is one node's record of a member: status, incarnation and attributes. Most nodes
 //! in a cluster have identical states, so they store four-byte IDs instead of copies. The content
-//! of a suspect or dead message is a `Belief` without attributes (`accusation` in identifiers). The
-//! caller owns the interner, and all nodes in a simulation share it.
+//! of a suspect or dead message is a `MemberState` without attributes (`accusation` in
+//! identifiers). The caller owns the interner, and all nodes in a simulation share it.
 
 use std::hash::{Hash, Hasher};
 
@@ -40,8 +40,8 @@ id!(
     AttributesId
 );
 id!(
-    /// The ID of an interned [`Belief`].
-    BeliefId
+    /// The ID of an interned [`MemberState`].
+    MemberStateId
 );
 
 /// The default port of memberlist and Serf. Other products also use four-digit ports, so strings
@@ -108,7 +108,7 @@ pub struct Attributes {
 
 /// A member's state, as recorded by a node or claimed by a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Belief {
+pub struct MemberState {
     /// The member that this state describes.
     pub member: MemberId,
     /// The member's status.
@@ -131,9 +131,9 @@ pub struct Interner {
     /// The unused member IDs, in descending order.
     free_members: Vec<u32>,
     attributes: InternTable<Attributes>,
-    beliefs: InternTable<Belief>,
+    states: InternTable<MemberState>,
     /// Recent results of [`Self::intern_accepted`], indexed by claim ID modulo the cache length.
-    accepted_cache: Vec<BeliefId>,
+    accepted_cache: Vec<MemberStateId>,
     user_message_lens: Slab<u32>,
     last_meta: u32,
     address_bytes: u8,
@@ -193,8 +193,8 @@ impl Interner {
 
     /// Interns a member state and returns its ID.
     #[inline]
-    pub fn intern_belief(&mut self, belief: Belief) -> BeliefId {
-        BeliefId(self.beliefs.intern(belief))
+    pub fn intern_state(&mut self, state: MemberState) -> MemberStateId {
+        MemberStateId(self.states.intern(state))
     }
 
     /// Interns the state that results from accepting a suspect or dead message.
@@ -202,12 +202,16 @@ impl Interner {
     /// Most nodes that accept the same message end up with the same state, so the last result is
     /// cached.
     #[inline]
-    pub fn intern_accepted(&mut self, accusation: BeliefId, belief: Belief) -> BeliefId {
+    pub fn intern_accepted(
+        &mut self,
+        accusation: MemberStateId,
+        state: MemberState,
+    ) -> MemberStateId {
         let place = accusation.index() % ACCEPTED_CACHE_LEN;
         match self.accepted_cache.get(place) {
-            Some(&id) if self.belief(id) == belief => id,
+            Some(&id) if self.state(id) == state => id,
             _ => {
-                let id = self.intern_belief(belief);
+                let id = self.intern_state(state);
                 self.accepted_cache.resize(ACCEPTED_CACHE_LEN, id);
                 self.accepted_cache[place] = id;
                 id
@@ -221,18 +225,23 @@ impl Interner {
         member: MemberId,
         status: Status,
         incarnation: u32,
-    ) -> BeliefId {
-        self.intern_belief(Belief { member, status, incarnation, attributes: Self::NO_ATTRIBUTES })
+    ) -> MemberStateId {
+        self.intern_state(MemberState {
+            member,
+            status,
+            incarnation,
+            attributes: Self::NO_ATTRIBUTES,
+        })
     }
 
     /// Frees everything that is not live, after marking the IDs that live entries refer to.
     pub fn retain(&mut self, live: &mut LiveIds) {
-        for belief in live.beliefs.iter().map(|id| self.beliefs[id]) {
-            live.members.insert(belief.member.0);
-            live.attributes.insert(belief.attributes.0);
+        for state in live.states.iter().map(|id| self.states[id]) {
+            live.members.insert(state.member.0);
+            live.attributes.insert(state.attributes.0);
         }
         live.attributes.iter().for_each(|id| live.addresses.insert(self.attributes[id].address.0));
-        self.beliefs.retain(&live.beliefs);
+        self.states.retain(&live.states);
         self.attributes.retain(&live.attributes);
         self.user_message_lens.retain(&live.messages);
         self.accepted_cache.clear();
@@ -267,8 +276,8 @@ impl Interner {
 
     /// Returns the member state with the given ID.
     #[inline]
-    pub fn belief(&self, id: BeliefId) -> Belief {
-        self.beliefs[id.0]
+    pub fn state(&self, id: MemberStateId) -> MemberState {
+        self.states[id.0]
     }
 
     /// Returns the attributes with the given ID, which must not be [`Interner::NO_ATTRIBUTES`].

@@ -32,14 +32,14 @@ struct Leave {
 
 /// The refutations and leaves being measured.
 #[derive(Debug, Default)]
-pub struct Beliefs {
+pub struct Membership {
     refutations: Vec<Refutation>,
     leaves: Vec<Leave>,
     /// Pairs of a node and a member that it has marked dead since the member last started.
     died: BTreeSet<(String, String)>,
 }
 
-impl Beliefs {
+impl Membership {
     fn changed(&mut self, world: &World, line: &Line, recount: &mut Recount) {
         let (slot, about) = (line.slot(), line.text("about"));
         let dead_or_left = |status: &str| status == "dead" || status == "left";
@@ -54,7 +54,7 @@ impl Beliefs {
             if old != "alive" {
                 end_clash(slot, about, recount, line.time);
             }
-            believes_again(slot, about, recount, line.time);
+            sees_alive_again(slot, about, recount, line.time);
         }
         let is_foreign =
             world.owner(about).is_some_and(|owner| !world.is_same_cluster(slot, owner));
@@ -106,7 +106,7 @@ impl Beliefs {
     }
 }
 
-impl MetricFamily for Beliefs {
+impl MetricFamily for Membership {
     fn line(&mut self, world: &World, line: &Line, recount: &mut Recount) {
         match (line.kind(), line.what()) {
             ("run", _) => {
@@ -119,7 +119,7 @@ impl MetricFamily for Beliefs {
                 self.refuted(world, recount);
             }
             ("serf", "status") if line.text("old") == "failed" => {
-                believes_again(line.slot(), line.text("about"), recount, line.time);
+                sees_alive_again(line.slot(), line.text("about"), recount, line.time);
             }
             ("serf", "status") if line.text("new") == "failed" => {
                 self.left_as_failed(world, line.slot(), line.text("about"), recount);
@@ -194,7 +194,7 @@ fn end_clash(at: &str, about: &str, recount: &mut Recount, now: u64) {
 }
 
 /// Records that an observer no longer lists a departed member as failed.
-fn believes_again(at: &str, about: &str, recount: &mut Recount, now: u64) {
+fn sees_alive_again(at: &str, about: &str, recount: &mut Recount, now: u64) {
     recount
         .incidents
         .remove_observer(at, now, |of, member| (of, member) == ("left_as_failed", about));

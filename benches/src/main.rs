@@ -58,10 +58,10 @@ fn main() {
     wavetank_benches::refuse_debug_builds();
     let effort = if options.quick { Effort::QUICK } else { Effort::FULL };
     let is_wanted = |subject| options.only.is_empty() || options.only.contains(&subject);
-    let mut figures = Vec::new();
+    let mut measurements = Vec::new();
     let mut add = |case: &'static str, nodes, subjects: &[&'static str], wall: &[f64]| {
         let measured = subjects.iter().zip(wall);
-        figures.extend(measured.map(|(&subject, &wall)| Measurement {
+        measurements.extend(measured.map(|(&subject, &wall)| Measurement {
             subject,
             case,
             nodes,
@@ -136,13 +136,13 @@ fn main() {
         .then(|| search::compare().expect("a valid scenario with an answer"));
     match options.format {
         Format::Table => {
-            print!("{}", report::table(&figures));
+            print!("{}", report::table(&measurements));
             if let Some(search) = &search {
                 print!("\n{}", search.text());
             }
         }
         Format::Json => {
-            let mut all = report::json(&figures);
+            let mut all = report::json(&measurements);
             all["search"] = search.map(|s| s.json()).unwrap_or_default();
             println!("{all:#}");
         }

@@ -52,10 +52,10 @@ type Ratio = (String, &'static str, u32, f64);
 const RATIOS: &[(&str, &str)] =
     &[("wavetank", "floor"), ("foca", "wavetank"), ("serf", "swim"), ("1 thread", "2 threads")];
 
-fn ratios(figures: &[Measurement]) -> Vec<Ratio> {
+fn ratios(measurements: &[Measurement]) -> Vec<Ratio> {
     let mut ratios = Vec::new();
-    for one in figures {
-        for other in figures.iter().filter(|f| (f.case, f.nodes) == (one.case, one.nodes)) {
+    for one in measurements {
+        for other in measurements.iter().filter(|f| (f.case, f.nodes) == (one.case, one.nodes)) {
             if RATIOS.contains(&(one.subject, other.subject)) {
                 let name = format!("{} / {}", one.subject, other.subject);
                 ratios.push((name, one.case, one.nodes, one.wall / other.wall));
@@ -66,25 +66,25 @@ fn ratios(figures: &[Measurement]) -> Vec<Ratio> {
 }
 
 /// Formats the measurements and ratios as a table.
-pub fn table(figures: &[Measurement]) -> String {
+pub fn table(measurements: &[Measurement]) -> String {
     let mut out = format!(
         "{:<11}{:<7}{:>10}{:>18}{:>18}{:>12}\n",
         "subject", "case", "nodes", "ms/second", "ns/node-second", "ns/event"
     );
-    for figure in figures {
-        let event = figure.per_event().map_or_else(|| "-".to_owned(), |ns| format!("{ns:.1}"));
+    for measurement in measurements {
+        let event = measurement.per_event().map_or_else(|| "-".to_owned(), |ns| format!("{ns:.1}"));
         writeln!(
             out,
             "{:<11}{:<7}{:>10}{:>18.3}{:>18.1}{event:>12}",
-            figure.subject,
-            figure.case,
-            figure.nodes,
-            figure.wall * 1e3,
-            figure.per_node(),
+            measurement.subject,
+            measurement.case,
+            measurement.nodes,
+            measurement.wall * 1e3,
+            measurement.per_node(),
         )
         .expect("writing to a string");
     }
-    let ratios = ratios(figures);
+    let ratios = ratios(measurements);
     if !ratios.is_empty() {
         writeln!(out, "\n{:<28}{:<8}{:>10}{:>12}", "ratio", "case", "nodes", "value")
             .expect("writing to a string");
@@ -96,11 +96,11 @@ pub fn table(figures: &[Measurement]) -> String {
 }
 
 /// Formats the measurements and ratios as JSON.
-pub fn json(figures: &[Measurement]) -> Value {
+pub fn json(measurements: &[Measurement]) -> Value {
     let ratio = |(name, case, nodes, value): &Ratio| json!({"ratio": name, "case": case, "nodes": nodes, "value": value});
     json!({
-        "figures": figures.iter().map(Measurement::json).collect::<Vec<_>>(),
-        "ratios": ratios(figures).iter().map(ratio).collect::<Vec<_>>(),
+        "figures": measurements.iter().map(Measurement::json).collect::<Vec<_>>(),
+        "ratios": ratios(measurements).iter().map(ratio).collect::<Vec<_>>(),
     })
 }
 
@@ -108,13 +108,13 @@ pub fn json(figures: &[Measurement]) -> Value {
 mod tests {
     use super::*;
 
-    fn figure(subject: &'static str, nodes: u32, wall: f64) -> Measurement {
+    fn measurement(subject: &'static str, nodes: u32, wall: f64) -> Measurement {
         Measurement { subject, case: "steady", nodes, wall }
     }
 
     #[test]
     fn only_measured_subjects_are_printed() {
-        let alone = [figure("floor", 1000, 8e-5), figure("foca", 1000, 5e-3)];
+        let alone = [measurement("floor", 1000, 8e-5), measurement("foca", 1000, 5e-3)];
         let text = table(&alone);
         assert!(text.contains("80.0        20.0"), "{text}");
         assert!(!text.contains("ratio"));
@@ -123,16 +123,22 @@ mod tests {
 
     #[test]
     fn ratios_are_computed_for_the_listed_pairs() {
-        let figures =
-            [figure("floor", 10, 1.0), figure("foca", 10, 12.0), figure("wavetank", 10, 4.0)];
-        let values: Vec<_> = ratios(&figures).into_iter().map(|r| (r.0, r.3)).collect();
+        let measurements = [
+            measurement("floor", 10, 1.0),
+            measurement("foca", 10, 12.0),
+            measurement("wavetank", 10, 4.0),
+        ];
+        let values: Vec<_> = ratios(&measurements).into_iter().map(|r| (r.0, r.3)).collect();
         let expected = [("foca / wavetank", 3.0), ("wavetank / floor", 4.0)];
         assert_eq!(values, expected.map(|(name, value)| (name.to_owned(), value)));
     }
 
     #[test]
     fn lines_fit_80_columns() {
-        let text = table(&[figure("wavetank", 1_000_000, 123.4), figure("floor", 1_000_000, 1e3)]);
+        let text = table(&[
+            measurement("wavetank", 1_000_000, 123.4),
+            measurement("floor", 1_000_000, 1e3),
+        ]);
         assert!(text.lines().all(|line| line.len() <= 80), "{text}");
     }
 }

@@ -7,7 +7,7 @@
 use serde_json::{Value, json};
 use wavetank::{
     Error, Options, Scenario,
-    reports::Figure,
+    reports::Statistic,
     study::{Shard, Sweep},
     tune::{Knob, TuneRequest, tune},
 };
@@ -90,7 +90,7 @@ fn knobs() -> Vec<Knob> {
 /// Runs both searches. Fails if the scenario is invalid or a search finds no passing settings.
 pub fn compare() -> Result<SearchComparison, Error> {
     let base = Scenario::parse(SCENARIO)?.seeds(1..=SEEDS);
-    let cost = Figure::default_for(&wavetank_sim_core::metrics::BANDWIDTH_NODE);
+    let cost = Statistic::default_for(&wavetank_sim_core::metrics::BANDWIDTH_NODE);
     let knobs = knobs();
     let sweep = Sweep::new(&base, &knobs)?;
     let sweep_runs = sweep.run(Shard::WHOLE, Options::default(), None)?;

@@ -24,7 +24,7 @@ pub mod units;
 pub mod vocabulary;
 
 pub use format::{Format, RenderOptions, render};
-pub use report::{Figure, Report, ScenarioInfo, dissemination, stages};
+pub use report::{Report, ScenarioInfo, Statistic, dissemination, stages};
 
 #[cfg(test)]
 #[path = "tests/synthetic.rs"]

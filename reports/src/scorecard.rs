@@ -12,7 +12,7 @@ use wavetank_sim_core::{
 use crate::{
     document::{Block, Cell, Table},
     report::{
-        FLAPPING_INPUTS, Figure, NO_DATA, Report,
+        FLAPPING_INPUTS, NO_DATA, Report, Statistic,
         dissemination::{Curve, Curves},
     },
     terminal::Tone,
@@ -91,9 +91,9 @@ pub const TITLE: &str = crate::document::LEAD_SECTION;
 pub const LEGEND: &str = "Times are medians; a tail is the p99 time to reach all nodes. \
                           Bandwidth is per node, and /h means per node-hour.";
 
-fn rows() -> impl Iterator<Item = (&'static str, Figure, Shown)> {
+fn rows() -> impl Iterator<Item = (&'static str, Statistic, Shown)> {
     ROWS.iter()
-        .map(|&(label, metric, aggregate, shown)| (label, Figure { metric, aggregate }, shown))
+        .map(|&(label, metric, aggregate, shown)| (label, Statistic { metric, aggregate }, shown))
 }
 
 /// Returns whether full output lists a counter even if it is zero.
@@ -102,11 +102,11 @@ pub(crate) fn lists_zero(metric: &Metric) -> bool {
 }
 
 /// Returns all metrics that the main rows can have.
-pub fn all() -> impl Iterator<Item = Figure> {
+pub fn all() -> impl Iterator<Item = Statistic> {
     rows().map(|row| row.1)
 }
 
-/// Returns every metric that [`figures`] reads, apart from the denominators of shares.
+/// Returns every metric that [`statistics`] reads, apart from the denominators of shares.
 pub fn inputs() -> impl Iterator<Item = &'static Metric> {
     ROWS.iter().map(|row| row.1).chain(problems()).chain(FLAPPING_INPUTS)
 }
@@ -117,52 +117,52 @@ fn problems() -> impl Iterator<Item = &'static Metric> {
 
 /// Returns the metrics by which reports are compared: the main rows, every problem that occurred in
 /// any report, and one measured time for each other topic that can have a problem.
-pub fn figures(reports: &[&Report]) -> Vec<Figure> {
-    let mut figures = main_figures(reports);
+pub fn statistics(reports: &[&Report]) -> Vec<Statistic> {
+    let mut statistics = main_statistics(reports);
     for metric in problems() {
         let occurred = reports.iter().any(|report| report.occurrences(metric) > 0);
         let is_trend = metric.kind == MetricKind::Trend;
         let needs_row = if is_trend {
             reports.iter().any(|report| report.metrics.contains_key(metric.name))
-                && figures.iter().all(|figure| figure.metric.topic != metric.topic)
+                && statistics.iter().all(|statistic| statistic.metric.topic != metric.topic)
         } else {
-            occurred && figures.iter().all(|figure| figure.metric != metric)
+            occurred && statistics.iter().all(|statistic| statistic.metric != metric)
         };
-        figures.extend(needs_row.then(|| Figure::default_for(metric)));
+        statistics.extend(needs_row.then(|| Statistic::default_for(metric)));
         if is_trend && occurred {
-            figures.extend(max_if_missing_is_hidden(&figures, metric, reports));
+            statistics.extend(max_if_missing_is_hidden(&statistics, metric, reports));
         }
     }
-    figures
+    statistics
 }
 
-/// Returns a trend's `max` if a report has missing samples that none of `figures` reveals. A median
-/// can hide up to half of them.
+/// Returns a trend's `max` if a report has missing samples that none of `statistics` reveals. A
+/// median can hide up to half of them.
 pub(crate) fn max_if_missing_is_hidden(
-    figures: &[Figure],
+    statistics: &[Statistic],
     trend: &'static Metric,
     reports: &[&Report],
-) -> Option<Figure> {
-    let is_infinite = |figure: &Figure| {
-        reports.iter().any(|report| figure.value(report).is_some_and(f64::is_infinite))
+) -> Option<Statistic> {
+    let is_infinite = |statistic: &Statistic| {
+        reports.iter().any(|report| statistic.value(report).is_some_and(f64::is_infinite))
     };
-    let max = Figure::new(trend, Aggregate::Max);
-    let mut shown = figures.iter().filter(|figure| figure.metric == trend);
+    let max = Statistic::new(trend, Aggregate::Max);
+    let mut shown = statistics.iter().filter(|statistic| statistic.metric == trend);
     (trend.kind == MetricKind::Trend && !shown.any(is_infinite) && is_infinite(&max)).then_some(max)
 }
 
 /// Returns the metrics of the main rows that at least one of the reports has measured.
-pub fn main_figures(reports: &[&Report]) -> Vec<Figure> {
-    let is_shown = |figure: &Figure, shown| {
-        let mut values = reports.iter().filter_map(|report| figure.value(report));
+pub fn main_statistics(reports: &[&Report]) -> Vec<Statistic> {
+    let is_shown = |statistic: &Statistic, shown| {
+        let mut values = reports.iter().filter_map(|report| statistic.value(report));
         values.any(|value| matches!(shown, Shown::Always | Shown::Measured) || value > 0.0)
     };
-    rows().filter(|(_, figure, shown)| is_shown(figure, *shown)).map(|row| row.1).collect()
+    rows().filter(|(_, statistic, shown)| is_shown(statistic, *shown)).map(|row| row.1).collect()
 }
 
-/// Returns a note that names the main rows missing from `figures`, or `None` if there are none.
-pub fn not_measured(figures: &[Figure]) -> Option<String> {
-    let has = |row: &Figure| figures.iter().any(|figure| figure.metric == row.metric);
+/// Returns a note that names the main rows missing from `statistics`, or `None` if there are none.
+pub fn not_measured(statistics: &[Statistic]) -> Option<String> {
+    let has = |row: &Statistic| statistics.iter().any(|statistic| statistic.metric == row.metric);
     let missing = rows().filter(|(_, row, shown)| *shown == Shown::Always && !has(row));
     let mut names: Vec<&str> = missing.map(|(_, row, _)| row.metric.topic.name()).collect();
     names.dedup();
@@ -170,24 +170,26 @@ pub fn not_measured(figures: &[Figure]) -> Option<String> {
 }
 
 /// Returns the position of a metric on the scorecard, or `None` if it is not on it.
-pub fn position(figure: &Figure) -> Option<usize> {
-    rows().position(|row| row.1 == *figure)
+pub fn position(statistic: &Statistic) -> Option<usize> {
+    rows().position(|row| row.1 == *statistic)
 }
 
 /// Returns the row label for any metric.
-pub fn label(figure: &Figure) -> String {
-    match position(figure) {
+pub fn label(statistic: &Statistic) -> String {
+    match position(statistic) {
         Some(row) => ROWS[row].0.to_owned(),
-        None if figure.metric.is_problem() && *figure == Figure::default_for(figure.metric) => {
-            capitalized(figure.metric.noun)
+        None if statistic.metric.is_problem()
+            && *statistic == Statistic::default_for(statistic.metric) =>
+        {
+            capitalized(statistic.metric.noun)
         }
-        None => capitalized(&full_name(figure)),
+        None => capitalized(&full_name(statistic)),
     }
 }
 
 /// Formats a value: `never` if it is infinite, and `no data` if it is `None`.
-pub fn format(figure: &Figure, value: Option<f64>) -> String {
-    match (value, figure.aggregate, figure.unit()) {
+pub fn format(statistic: &Statistic, value: Option<f64>) -> String {
+    match (value, statistic.aggregate, statistic.unit()) {
         (None, ..) => NO_DATA.to_owned(),
         (Some(rate), Aggregate::Rate, Unit::Count) => format!("{}/h", brief(rate, Unit::Count)),
         (Some(rate), Aggregate::Rate, unit) => format!("{}/h", human(rate, unit)),
@@ -199,7 +201,7 @@ pub fn format(figure: &Figure, value: Option<f64>) -> String {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Change {
     /// The metric.
-    pub figure: Figure,
+    pub statistic: Statistic,
     /// The values before and after, or `None` without data.
     pub values: [Option<f64>; 2],
     /// The number of events behind each value, if the metric counts events.
@@ -210,14 +212,15 @@ pub struct Change {
 
 impl Change {
     /// Measures a metric in two reports.
-    pub fn new(figure: Figure, reports: [&Report; 2]) -> Self {
-        let counts = figure.metric.kind == MetricKind::Counter && figure.metric.unit == Unit::Count;
-        let events = counts.then(|| reports.map(|r| r.view(figure.metric).count()));
-        let values = reports.map(|report| figure.value(report));
+    pub fn new(statistic: Statistic, reports: [&Report; 2]) -> Self {
+        let counts =
+            statistic.metric.kind == MetricKind::Counter && statistic.metric.unit == Unit::Count;
+        let events = counts.then(|| reports.map(|r| r.view(statistic.metric).count()));
+        let values = reports.map(|report| statistic.value(report));
         let is_new_problem = values[0].is_none()
-            && reports[1].occurrences(figure.metric) > 0
-            && (figure.metric.kind != MetricKind::Trend || values[1] == Some(f64::INFINITY));
-        Self { figure, values, events, is_new_problem }
+            && reports[1].occurrences(statistic.metric) > 0
+            && (statistic.metric.kind != MetricKind::Trend || values[1] == Some(f64::INFINITY));
+        Self { statistic, values, events, is_new_problem }
     }
 
     /// Returns how many times worse the metric became. A factor below 1 is an improvement.
@@ -241,7 +244,7 @@ impl Change {
             None if b > a => FROM_ZERO,
             None => 1.0 / FROM_ZERO,
         };
-        if self.figure.more_is_better() { 1.0 / ratio } else { ratio }
+        if self.statistic.more_is_better() { 1.0 / ratio } else { ratio }
     }
 
     /// Returns whether the metric became worse by enough to mention.
@@ -259,9 +262,9 @@ impl Change {
 
     /// Describes the change, as in `slower failure detection (9.4s → 14.1s)`.
     pub fn describe(&self) -> String {
-        let [a, b] = self.values.map(|value| format(&self.figure, value));
-        let grows = (self.factor() > 1.0) != self.figure.more_is_better();
-        format!("{} ({a} → {b})", comparative(&self.figure, grows))
+        let [a, b] = self.values.map(|value| format(&self.statistic, value));
+        let grows = (self.factor() > 1.0) != self.statistic.more_is_better();
+        format!("{} ({a} → {b})", comparative(&self.statistic, grows))
     }
 }
 
@@ -278,10 +281,10 @@ pub fn ratio(ratio: f64) -> String {
 }
 
 /// Returns a metric's name with the word for its direction, such as `fewer false positives`.
-pub(crate) fn comparative(figure: &Figure, grows: bool) -> String {
-    let noun = noun(figure);
-    let words = match figure.metric.kind {
-        _ if figure.unit() != figure.metric.unit => ["fewer", "more"],
+pub(crate) fn comparative(statistic: &Statistic, grows: bool) -> String {
+    let noun = noun(statistic);
+    let words = match statistic.metric.kind {
+        _ if statistic.unit() != statistic.metric.unit => ["fewer", "more"],
         MetricKind::Counter => ["fewer", "more"],
         MetricKind::Trend if noun.ends_with(" time") => ["shorter", "longer"],
         MetricKind::Trend => ["faster", "slower"],
@@ -293,13 +296,13 @@ pub(crate) fn comparative(figure: &Figure, grows: bool) -> String {
 
 /// Returns a table with one row per metric and one column per named report. Every column but the
 /// first also shows its change from the first, if that is at least 1%.
-pub fn table(figures: &[Figure], columns: &[(&str, &Report)]) -> Table {
-    let row = |figure: &Figure| {
+pub fn table(statistics: &[Statistic], columns: &[(&str, &Report)]) -> Table {
+    let row = |statistic: &Statistic| {
         let cells = columns.iter().map(|(_, report)| {
-            let change = Change::new(*figure, [columns[0].1, report]);
+            let change = Change::new(*statistic, [columns[0].1, report]);
             let value = change.values[1];
             let relative = Some(change.relative()).filter(|text| text != "0%");
-            let text = [format(figure, value), relative.unwrap_or_default()].join(" ");
+            let text = [format(statistic, value), relative.unwrap_or_default()].join(" ");
             let tone = match change.factor() {
                 factor if factor >= LARGE => Tone::Bad,
                 factor if factor <= 1.0 / LARGE => Tone::Good,
@@ -307,16 +310,16 @@ pub fn table(figures: &[Figure], columns: &[(&str, &Report)]) -> Table {
             };
             Cell { tone, ..Cell::number(text.trim_end(), value.unwrap_or(f64::INFINITY)) }
         });
-        [Cell::from(label(figure))].into_iter().chain(cells).collect()
+        [Cell::from(label(statistic))].into_iter().chain(cells).collect()
     };
     let names = columns.iter().map(|(name, _)| format!(">{name}"));
     let head = [String::new()].into_iter().chain(names).collect();
-    Table { head, rows: figures.iter().map(row).collect(), more: 0 }
+    Table { head, rows: statistics.iter().map(row).collect(), more: 0 }
 }
 
 /// Returns the content of the scorecard's section, given its table and its metrics.
-pub fn blocks(table: Table, figures: &[Figure]) -> Vec<Block> {
-    let notes = [LEGEND.to_owned()].into_iter().chain(not_measured(figures));
+pub fn blocks(table: Table, statistics: &[Statistic]) -> Vec<Block> {
+    let notes = [LEGEND.to_owned()].into_iter().chain(not_measured(statistics));
     vec![Block::Table(table), Block::Notes(notes.collect())]
 }
 
@@ -343,7 +346,7 @@ mod tests {
     #[test]
     fn never_is_the_worst_value_and_zero_is_compared_by_events() {
         let never = Some(f64::INFINITY);
-        for (figure, values, events, factor) in [
+        for (statistic, values, events, factor) in [
             ("heal:med", [Some(2.0), Some(5.0)], None, 2.5),
             ("heal:med", [Some(2.0), never], None, f64::INFINITY),
             ("heal:med", [Some(2.0), None], None, f64::INFINITY),
@@ -352,9 +355,9 @@ mod tests {
             ("missed:rate", [Some(0.0), Some(0.1)], Some([0, 4]), 5.0),
             ("query.acks:rate", [Some(4.0), Some(1.0)], Some([4, 1]), 4.0),
         ] {
-            let figure = Figure::parse(figure).expect("the metric is valid");
-            let change = Change { figure, values, events, is_new_problem: false };
-            assert_eq!(change.factor(), factor, "{figure} {values:?}");
+            let statistic = Statistic::parse(statistic).expect("the metric is valid");
+            let change = Change { statistic, values, events, is_new_problem: false };
+            assert_eq!(change.factor(), factor, "{statistic} {values:?}");
         }
     }
 

@@ -2,12 +2,12 @@
 
 use wavetank_sim_core::{outcome::MetricKind, threshold::Aggregate};
 
-use crate::report::{Figure, MEDIAN};
+use crate::report::{MEDIAN, Statistic};
 
 /// Returns the name to use in a sentence, such as `p99 failure detection` or `peak bandwidth`.
-pub fn noun(figure: &Figure) -> String {
-    let noun = figure.metric.noun;
-    match (figure.metric.kind, figure.aggregate) {
+pub fn noun(statistic: &Statistic) -> String {
+    let noun = statistic.metric.noun;
+    match (statistic.metric.kind, statistic.aggregate) {
         (MetricKind::Trend, Aggregate::Count) => format!("{noun} samples"),
         (MetricKind::Trend, Aggregate::Max) => format!("max {noun}"),
         (_, Aggregate::Min) => format!("min {noun}"),
@@ -18,8 +18,8 @@ pub fn noun(figure: &Figure) -> String {
 }
 
 /// Returns the display name of the aggregation, such as `p99` or `per node-hour`.
-pub(crate) fn aggregate(figure: &Figure) -> String {
-    match (figure.aggregate, figure.metric.kind) {
+pub(crate) fn aggregate(statistic: &Statistic) -> String {
+    match (statistic.aggregate, statistic.metric.kind) {
         (Aggregate::Min, _) => "min".into(),
         (Aggregate::Max, _) => "max".into(),
         (Aggregate::Mean | Aggregate::Value, _) => "mean".into(),
@@ -33,6 +33,6 @@ pub(crate) fn aggregate(figure: &Figure) -> String {
 }
 
 /// Returns the full name for axes and tables, such as `failure detection, p99`.
-pub(crate) fn full_name(figure: &Figure) -> String {
-    format!("{}, {}", figure.metric.noun, aggregate(figure))
+pub(crate) fn full_name(statistic: &Statistic) -> String {
+    format!("{}, {}", statistic.metric.noun, aggregate(statistic))
 }

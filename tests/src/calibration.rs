@@ -9,7 +9,7 @@ use rayon::prelude::*;
 use wavetank::Scenario;
 use wavetank_protocol::rng::{Rng, chacha};
 use wavetank_reports::{
-    Figure, Report, ScenarioInfo,
+    Report, ScenarioInfo, Statistic,
     compare::{CompareOptions, Comparison, Verdict},
     report::{Run, RunMetric},
     stats::{Interval, bounds::share_interval},
@@ -24,7 +24,7 @@ const TIME: &str = "notifications.time";
 const EVENTS: &str = "notifications.duplicates";
 /// The checked values, with the number of seeds from which well-behaved runs must get an interval.
 /// No method can bound p90 with 10 runs, which miss the slowest 10% of runs a third of the time.
-const FIGURES: [(&str, &str, usize); 6] = [
+const STATISTICS: [(&str, &str, usize); 6] = [
     (TIME, "med", 10),
     (TIME, "p90", 50),
     (TIME, "p99", 368),
@@ -99,10 +99,10 @@ impl Population {
 
     /// Checks every claim in `trials` trials with `seeds` seeds each.
     pub fn check(&self, seeds: usize, trials: u64) -> Vec<Row> {
-        let figures = FIGURES.map(|(metric, aggregate, min_seeds)| {
-            let figure = Figure::parse(&format!("{metric}:{aggregate}")).expect("a metric");
-            let truth = |side: usize| figure.value_over(&self.sides[side]).unwrap_or(f64::NAN);
-            (figure, aggregate, min_seeds, [truth(0), truth(1)])
+        let statistics = STATISTICS.map(|(metric, aggregate, min_seeds)| {
+            let statistic = Statistic::parse(&format!("{metric}:{aggregate}")).expect("a metric");
+            let truth = |side: usize| statistic.value_over(&self.sides[side]).unwrap_or(f64::NAN);
+            (statistic, aggregate, min_seeds, [truth(0), truth(1)])
         });
         let with_events = self.sides[0].iter().filter(|run| events(run) > 0).count();
         let with_events = with_events as f64 / self.sides[0].len() as f64;
@@ -119,11 +119,15 @@ impl Population {
             let (a, b) = (report(0, &picks, 0), report(1, &picks, 0));
             let (unpaired_b, a_again) = (report(1, &other_picks, 1000), report(0, &other_picks, 0));
             let [paired, unpaired, same] = [&b, &unpaired_b, &a_again].map(|other| {
-                let figures = figures.map(|figure| figure.0).into();
-                Comparison::new(&a, other, CompareOptions { figures, ..CompareOptions::default() })
+                let statistics = statistics.map(|statistic| statistic.0).into();
+                Comparison::new(
+                    &a,
+                    other,
+                    CompareOptions { statistics, ..CompareOptions::default() },
+                )
             });
             let mut claims = Vec::new();
-            for (figure, name, min_seeds, [of_a, of_b]) in figures {
+            for (statistic, name, min_seeds, [of_a, of_b]) in statistics {
                 // A mean cannot be bounded while the runs may have missed a much slower mode.
                 if self.name == "rare bursts" && name == "avg" {
                     continue;
@@ -131,9 +135,10 @@ impl Population {
                 let required = self.name == WELL_BEHAVED && seeds >= min_seeds;
                 let mut claim =
                     |kind, held| claims.push((format!("{name} {kind}"), required, held));
-                claim("interval", covers(figure.interval(&a), of_a));
+                claim("interval", covers(statistic.interval(&a), of_a));
                 for (kind, other) in [("paired", &paired), ("unpaired", &unpaired)] {
-                    let row = other.figures.iter().find(|row| row.figure == figure.to_string());
+                    let row =
+                        other.statistics.iter().find(|row| row.statistic == statistic.to_string());
                     let held = row.and_then(|row| {
                         let absolute = covers(row.interval, of_b - of_a);
                         let relative = covers(row.relative_interval, of_b / of_a - 1.0);
@@ -145,7 +150,7 @@ impl Population {
                 let verdicts = [0.999, 1.001].into_iter().filter_map(|factor| {
                     let value = (of_a * factor).min(1e15);
                     let expression = format!("{name} <= 0");
-                    let base = Threshold::parse(figure.metric.name, &expression).ok()?;
+                    let base = Threshold::parse(statistic.metric.name, &expression).ok()?;
                     let verdict = a.verdict(&Threshold { value, ..base });
                     verdict.settled.then_some(verdict.passed == (of_a <= value))
                 });

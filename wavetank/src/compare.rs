@@ -32,8 +32,8 @@ use crate::{
 };
 
 pub use wavetank_reports::compare::{
-    CompareOptions, Comparison, Condition, ConditionResult, FigureComparison, Pairing,
-    SettingDifference, SideInfo, Verdict, default_figures, margin,
+    CompareOptions, Comparison, Condition, ConditionResult, Pairing, SettingDifference, SideInfo,
+    StatisticComparison, Verdict, default_statistics, margin,
 };
 
 /// Runs each scenario with its seeds on a shared set of threads and returns one report per

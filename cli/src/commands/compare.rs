@@ -10,7 +10,7 @@ use wavetank::{
     compare::{self, CompareOptions, Comparison, Condition, SettingDifference},
     estimate_memory,
     output_folder::OutputFolder,
-    reports::{Figure, Report, scorecard},
+    reports::{Report, Statistic, scorecard},
 };
 
 use crate::{
@@ -79,8 +79,8 @@ pub struct Args {
     #[command(flatten)]
     product_choice: ProductChoice,
     /// Metric to compare in addition to the scorecard, such as detection.all:p99 (repeatable)
-    #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Figure::parse)]
-    figure: Vec<Figure>,
+    #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Statistic::parse)]
+    statistics: Vec<Statistic>,
     /// Ignore differences smaller than this percentage of A
     #[arg(long, value_name = "PERCENT", default_value = "0%", value_parser = compare::margin)]
     margin: f64,
@@ -150,13 +150,14 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     let command = shell::command_without(&shell::OUTPUT_OPTIONS);
     let is_repeatable = sides.iter().all(|side| side.report.is_none()) && args.a != "-";
-    let mut figures = args.figure.clone();
-    if !figures.is_empty() {
-        let scorecard = scorecard::figures(&[&reports[0], &reports[1]]);
-        figures.extend(scorecard.into_iter().filter(|figure| !args.figure.contains(figure)));
+    let mut statistics = args.statistics.clone();
+    if !statistics.is_empty() {
+        let scorecard = scorecard::statistics(&[&reports[0], &reports[1]]);
+        statistics
+            .extend(scorecard.into_iter().filter(|statistic| !args.statistics.contains(statistic)));
     }
     let options = CompareOptions {
-        figures,
+        statistics,
         margin: args.margin,
         conditions: args.fail_if_worse.clone(),
         labels: sides.each_ref().map(|side| side.label.clone()),
@@ -169,8 +170,9 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         command,
     };
     let comparison = Comparison::new(&reports[0], &reports[1], options);
-    let is_requested = |figure| args.figure.is_empty() || args.figure.contains(&figure);
-    if !comparison.figures.iter().any(|row| is_requested(row.change().figure)) {
+    let is_requested =
+        |statistic| args.statistics.is_empty() || args.statistics.contains(&statistic);
+    if !comparison.statistics.iter().any(|row| is_requested(row.change().statistic)) {
         let why = comparison.left_out.join("; ");
         return Err(Failure::Usage(format!(
             "A and B have no metrics in common{}{why}; select metrics with `--metric`",

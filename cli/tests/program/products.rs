@@ -152,11 +152,11 @@ fn run_and_formulas_take_a_products_settings() {
     for part in ["preset: consul-lan", "suspicion_mult: 5", "gossip_nodes: 2", "meta_bytes: 118"] {
         assert!(over.contains(part), "{part}: {over}");
     }
-    let figures = shell.run("formulas --config consul.hcl --nodes 3000");
-    assert_eq!(figures.code, 0, "{}", figures.err);
-    assert_fits(&figures.out);
+    let formulas = shell.run("formulas --config consul.hcl --nodes 3000");
+    assert_eq!(formulas.code, 0, "{}", formulas.err);
+    assert_fits(&formulas.out);
     for part in ["Consul's LAN pool, 3000 nodes", "suspicion_mult 5", "SERF", "6000"] {
-        assert!(figures.out.contains(part), "{part}: {}", figures.out);
+        assert!(formulas.out.contains(part), "{part}: {}", formulas.out);
     }
     // The node count is the number of peers in the flags.
     shell.write("flags", "--cluster.peer=a:9094 --cluster.peer=b:9094 --cluster.peer=c:9094");

@@ -7,7 +7,7 @@ use wavetank_sim_core::{
 
 use super::{cases, number, troubles::case_metric};
 use crate::{
-    report::{Figure, LocatedSample, Report, ThresholdVerdict},
+    report::{LocatedSample, Report, Statistic, ThresholdVerdict},
     units::brief,
 };
 
@@ -93,7 +93,7 @@ fn by_case(report: &Report, verdict: &ThresholdVerdict, wants_less: bool) -> Opt
 
 /// Finds the worst sample of a time metric, if its node or event is known.
 fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option<Blame> {
-    let of_times = Figure::from(threshold).unit() == Unit::Nanoseconds;
+    let of_times = Statistic::from(threshold).unit() == Unit::Nanoseconds;
     if threshold.metric.kind != MetricKind::Trend || !of_times {
         return None;
     }

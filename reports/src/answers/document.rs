@@ -45,9 +45,9 @@ impl Report {
             let sentences = answer.sentences.iter().map(|s| sentence(s)).collect();
             (answer.subject.to_owned(), answer.tone, sentences)
         });
-        let figures = scorecard::main_figures(&[self]);
-        let table = scorecard::table(&figures, &[("value", self)]);
-        document.add(Visibility::HtmlOnly, scorecard::TITLE, scorecard::blocks(table, &figures));
+        let statistics = scorecard::main_statistics(&[self]);
+        let table = scorecard::table(&statistics, &[("value", self)]);
+        document.add(Visibility::HtmlOnly, scorecard::TITLE, scorecard::blocks(table, &statistics));
         document.add(Visibility::NotInText, "", vec![Block::Answers(answer_texts.collect())]);
         document.add(Visibility::NotInText, "Problems", answers.iter().flat_map(trouble).collect());
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(thresholds(self))]);

@@ -8,7 +8,7 @@ use wavetank_sim_core::{
 use super::{Answer, blame, blame::RunLocation};
 use crate::{
     document::Block,
-    report::{Figure, Report, Run},
+    report::{Report, Run, Statistic},
 };
 
 /// A suggested command and its purpose.
@@ -110,8 +110,8 @@ fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation
     };
     let troubled_run = |answer: &Answer<'_>| {
         let metric = answer.metric.filter(|_| answer.problem.is_some())?;
-        let figure = Figure::default_for(metric);
-        let has_it = |run: &&Run| figure.value_in_run(run).is_some_and(|value| value > 0.0);
+        let statistic = Statistic::default_for(metric);
+        let has_it = |run: &&Run| statistic.value_in_run(run).is_some_and(|value| value > 0.0);
         report.runs.iter().find(has_it).map(|run| in_run(run.seed))
     };
     failed()

@@ -1,6 +1,6 @@
 //! A comparison as a document.
 
-use super::{Comparison, FigureComparison, screen, words};
+use super::{Comparison, StatisticComparison, screen, words};
 use crate::{
     answers::next_steps::Step,
     document::{Block, Cell, Document, Table, Visibility},
@@ -35,7 +35,7 @@ pub(super) fn build(c: &Comparison) -> Document {
         file: "compare.json",
     };
     document.add(Visibility::NotInText, "", vec![Block::Notes(c.warnings.clone())]);
-    let scorecard = scorecard::blocks(screen::table(c), &screen::figures(c));
+    let scorecard = scorecard::blocks(screen::table(c), &screen::statistics(c));
     document.add(Visibility::NotInText, scorecard::TITLE, scorecard);
     let conditions = c.conditions.iter().map(|j| {
         vec![Cell::passed(Some(j.passed)), j.condition.as_str().into(), j.why.as_str().into()]
@@ -54,16 +54,16 @@ pub(super) fn build(c: &Comparison) -> Document {
     });
     let settings = Table::new(&["setting", "A", "B"], settings);
     document.add(Visibility::Everywhere, "Changed settings", vec![Block::Table(settings)]);
-    let noted = c.figures.iter().filter(|row| !words::notes(row).is_empty());
-    let notes = noted.map(|row| format!("{}: {}", row.figure, words::notes(row)));
+    let noted = c.statistics.iter().filter(|row| !words::notes(row).is_empty());
+    let notes = noted.map(|row| format!("{}: {}", row.statistic, words::notes(row)));
     let left_out = c.left_out.iter().map(|absent| format!("skipped {absent}"));
     let mut notes: Vec<String> = notes.chain(left_out).collect();
-    if !c.figures.is_empty() {
+    if !c.statistics.is_empty() {
         notes.push(words::reading_guide(c));
     }
     let blocks = vec![
         Block::Text(c.verdict_counts()),
-        Block::Table(figures(&c.figures)),
+        Block::Table(statistics(&c.statistics)),
         Block::Notes(notes),
     ];
     document.add(Visibility::Folded, "Metrics", blocks);
@@ -73,13 +73,13 @@ pub(super) fn build(c: &Comparison) -> Document {
 }
 
 /// Every metric with its difference.
-fn figures(rows: &[FigureComparison]) -> Table {
-    let row = |row: &FigureComparison| {
+fn statistics(rows: &[StatisticComparison]) -> Table {
+    let row = |row: &StatisticComparison| {
         let (mark, word, tone) = words::verdict(row.verdict);
         let number =
             |text: String, value: Option<f64>| Cell::number(text, value.unwrap_or(f64::INFINITY));
         vec![
-            row.figure.as_str().into(),
+            row.statistic.as_str().into(),
             number(words::value(row, row.a), row.a),
             number(words::value(row, row.b), row.b),
             number(words::difference(row), row.relative.or(row.difference)),

@@ -1,6 +1,6 @@
 //! A forest plot of each metric's relative difference between B and A, with confidence intervals.
 
-use super::{Comparison, FigureComparison, Verdict};
+use super::{Comparison, StatisticComparison, Verdict};
 use crate::plots::{
     Plot,
     sheet::{
@@ -17,7 +17,8 @@ const MAX_DIFFERENCE: f64 = 4.0;
 
 /// Plots a comparison. Returns `None` if no metric has a relative difference.
 pub(super) fn plot(c: &Comparison) -> Option<Plot> {
-    let rows: Vec<&FigureComparison> = c.figures.iter().filter(|r| r.relative.is_some()).collect();
+    let rows: Vec<&StatisticComparison> =
+        c.statistics.iter().filter(|r| r.relative.is_some()).collect();
     if rows.is_empty() {
         return None;
     }
@@ -28,7 +29,7 @@ pub(super) fn plot(c: &Comparison) -> Option<Plot> {
     Some(Plot::new("compare".into(), title, caption, sheet))
 }
 
-fn sheet(c: &Comparison, rows: &[&FigureComparison], title: &str) -> Sheet {
+fn sheet(c: &Comparison, rows: &[&StatisticComparison], title: &str) -> Sheet {
     let mut sheet = Sheet::new();
     let legend: Vec<(Swatch, String)> = [
         (Verdict::Better, "B is better"),
@@ -71,7 +72,13 @@ fn sheet(c: &Comparison, rows: &[&FigureComparison], title: &str) -> Sheet {
 }
 
 /// One metric: name and numbers above, bar and dot below.
-fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, right): (f64, f64)) {
+fn mark(
+    sheet: &mut Sheet,
+    row: &StatisticComparison,
+    y: f64,
+    axis: &Axis,
+    (left, right): (f64, f64),
+) {
     let at = |share: f64| left + axis.share(share) * (right - left);
     let color = color(row.verdict);
     let share = row.relative.unwrap_or(0.0);
@@ -114,7 +121,7 @@ fn mark(sheet: &mut Sheet, row: &FigureComparison, y: f64, axis: &Axis, (left, r
 }
 
 /// Returns an axis that covers zero, all differences and their nearby bounds.
-fn axis(rows: &[&FigureComparison]) -> Axis {
+fn axis(rows: &[&StatisticComparison]) -> Axis {
     let values = rows.iter().flat_map(|r| {
         let dot = r.relative.unwrap_or(0.0);
         // A distant bound must not compress the other rows.

@@ -6,11 +6,11 @@
 //! annotations or a plot.
 
 mod document;
-mod figures;
 mod forest;
 mod power;
 mod screen;
 mod sentence;
+mod statistics;
 mod table;
 mod test;
 mod words;
@@ -23,7 +23,7 @@ use wavetank_sim_core::{
 
 use crate::{
     plots::Plot,
-    report::{self, Figure, MetricView, Report, Run},
+    report::{self, MetricView, Report, Run, Statistic},
     scorecard::{self, Change},
     stats::{Interval, holm, permutations::Permutations},
     terminal::Tone,
@@ -31,8 +31,8 @@ use crate::{
     vocabulary::noun,
 };
 
-pub use figures::{Condition, default_figures, margin};
 pub use sentence::changes;
+pub use statistics::{Condition, default_statistics, margin};
 
 /// The schema identifier of the JSON output.
 pub const SCHEMA: &str = "wavetank.compare/1";
@@ -42,8 +42,8 @@ const SIGNIFICANCE: f64 = 0.05;
 /// Options for a comparison.
 #[derive(Clone, Debug, Default)]
 pub struct CompareOptions {
-    /// The metrics to compare, which are all shown. If empty, [`default_figures`] selects them.
-    pub figures: Vec<Figure>,
+    /// The metrics to compare, which are all shown. If empty, [`default_statistics`] selects them.
+    pub statistics: Vec<Statistic>,
     /// Differences below this fraction of A's value are ignored.
     pub margin: f64,
     /// The metrics that must not regress.
@@ -101,7 +101,8 @@ pub struct Comparison {
     /// The settings that differ between A and B.
     pub settings: Vec<SettingDifference>,
     /// The compared metrics, in catalog order or in the order requested.
-    pub figures: Vec<FigureComparison>,
+    #[serde(rename = "figures")]
+    pub statistics: Vec<StatisticComparison>,
     /// Metrics that could not be compared, each with the reason.
     pub left_out: Vec<String>,
     /// The thresholds that both sides define.
@@ -114,7 +115,7 @@ pub struct Comparison {
     more_seeds_command: Vec<String>,
     /// The scorecard metrics that A measured and B did not.
     #[serde(skip)]
-    lost: Vec<Figure>,
+    lost: Vec<Statistic>,
     /// The problems of B that have no counterpart in A, such as `3 WAN false positives`.
     #[serde(skip)]
     new_problems: Vec<String>,
@@ -171,9 +172,10 @@ pub struct Pairing {
 /// The comparison of one metric. Values are in the metric's unit. A value of `None` is infinite:
 /// the measured event never happened.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct FigureComparison {
+pub struct StatisticComparison {
     /// The metric and aggregation, as `METRIC:AGG`.
-    pub figure: String,
+    #[serde(rename = "figure")]
+    pub statistic: String,
     /// The unit of the values. Rates are per node-hour.
     pub unit: &'static str,
     /// The direction that is better: `higher` or `lower`.
@@ -226,7 +228,7 @@ pub struct FigureComparison {
     direction: f64,
     /// The parsed metric and aggregation.
     #[serde(skip)]
-    spec: Figure,
+    spec: Statistic,
     /// The value in each run of A and B, ordered by seed.
     #[serde(skip)]
     runs: [Vec<(u64, Option<f64>)>; 2],
@@ -277,25 +279,26 @@ impl Comparison {
         };
         let mut left_out = Vec::new();
         let mut tested = Vec::new();
-        for figure in figures::requested_figures(&options, a, b) {
-            match test::test(&sides, &figure) {
-                Some(found) => tested.push((figure, found)),
-                None => left_out.push(figures::why_left_out(&figure, &sides)),
+        for statistic in statistics::requested_statistics(&options, a, b) {
+            match test::test(&sides, &statistic) {
+                Some(found) => tested.push((statistic, found)),
+                None => left_out.push(statistics::why_left_out(&statistic, &sides)),
             }
         }
         let adjusted = holm::adjust(&tested.iter().map(|(_, t)| t.p_value).collect::<Vec<_>>());
         let level = SIGNIFICANCE / tested.len().max(1) as f64;
         let rows = tested.iter().zip(adjusted);
-        let rows = rows.map(|((figure, found), p)| {
-            compare_figure(&sides, figure, found, p, level, options.margin)
+        let rows = rows.map(|((statistic, found), p)| {
+            compare_statistic(&sides, statistic, found, p, level, options.margin)
         });
-        let mut rows: Vec<FigureComparison> = rows.collect();
-        let named = [scorecard::figures(&[a, b]), options.figures.clone()].concat();
+        let mut rows: Vec<StatisticComparison> = rows.collect();
+        let named = [scorecard::statistics(&[a, b]), options.statistics.clone()].concat();
         sentence::select_rows(&mut rows, &named, &a.thresholds);
-        let mut lost = scorecard::figures(&[a]);
-        lost.retain(|figure| {
-            let matters = scorecard::position(figure).is_some() || a.occurrences(figure.metric) > 0;
-            matters && figure.value(b).is_none()
+        let mut lost = scorecard::statistics(&[a]);
+        lost.retain(|statistic| {
+            let matters =
+                scorecard::position(statistic).is_some() || a.occurrences(statistic.metric) > 0;
+            matters && statistic.value(b).is_none()
         });
         let ended_early = runs_b.iter().any(|run| run.ended_early());
         let judge = |condition: &Condition| condition.judge(&rows, options.margin, ended_early);
@@ -320,14 +323,14 @@ impl Comparison {
             tone: Tone::Plain,
             summary: String::new(),
             settings: options.settings,
-            figures: rows,
+            statistics: rows,
             left_out,
             thresholds: shared_thresholds([a, b], &runs),
             conditions,
             command: options.command,
             more_seeds_command: options.more_seeds_command,
             lost,
-            new_problems: figures::new_problems(a, b),
+            new_problems: statistics::new_problems(a, b),
             is_unfinished: !(a.unfinished.is_empty() && b.unfinished.is_empty()),
         };
         (comparison.tone, comparison.summary) = sentence::conclusion(&comparison);
@@ -335,8 +338,8 @@ impl Comparison {
     }
 
     /// Returns the rows of the summary table: the scorecard, followed by other notable metrics.
-    pub fn rows(&self) -> Vec<&FigureComparison> {
-        let mut rows: Vec<_> = self.figures.iter().filter(|row| row.shown).collect();
+    pub fn rows(&self) -> Vec<&StatisticComparison> {
+        let mut rows: Vec<_> = self.statistics.iter().filter(|row| row.shown).collect();
         rows.sort_by_key(|row| scorecard::position(&row.spec).unwrap_or(usize::MAX));
         rows
     }
@@ -355,7 +358,7 @@ impl Comparison {
 
     /// Returns the number of metrics with this verdict.
     pub fn count(&self, verdict: Verdict) -> usize {
-        self.figures.iter().filter(|r| r.verdict == verdict).count()
+        self.statistics.iter().filter(|r| r.verdict == verdict).count()
     }
 
     /// Renders the full comparison as JSON with the schema [`SCHEMA`].
@@ -371,12 +374,12 @@ impl Comparison {
     }
 }
 
-impl FigureComparison {
+impl StatisticComparison {
     /// Returns the metric's values on both sides.
     pub fn change(&self) -> Change {
         let values = [self.a, self.b].map(|value| Some(value.unwrap_or(f64::INFINITY)));
         let events = self.events.map(|sides| sides.map(|s| s.0));
-        Change { figure: self.spec, values, events, is_new_problem: false }
+        Change { statistic: self.spec, values, events, is_new_problem: false }
     }
 
     /// Returns the metric's display name for a plot.
@@ -419,7 +422,7 @@ fn shared_thresholds([a, b]: [&Report; 2], runs: &[Vec<&Run>; 2]) -> Vec<SharedT
         let Some(threshold) = verdict.threshold().filter(|_| left_out) else {
             return verdict.passed;
         };
-        let value = Figure::from(&threshold).value_over(runs[side].iter().copied());
+        let value = Statistic::from(&threshold).value_over(runs[side].iter().copied());
         value.is_some_and(|value| threshold.op.holds(value, threshold.value))
     };
     let kept = a.thresholds.iter().filter_map(|of_a| {
@@ -471,16 +474,16 @@ fn warnings(a: &Report, b: &Report, seeds: &Pairing, facts: bool) -> Vec<String>
 
 /// Builds the comparison and verdict for one metric. `adjusted` is the Holm-adjusted p-value, and
 /// `level` is the per-metric significance level.
-fn compare_figure(
+fn compare_statistic(
     sides: &test::Sides<'_>,
-    figure: &Figure,
+    statistic: &Statistic,
     found: &test::TestResult,
     adjusted: f64,
     level: f64,
     margin: f64,
-) -> FigureComparison {
+) -> StatisticComparison {
     let runs = sides.runs.map(|runs| -> Vec<(u64, Option<f64>)> {
-        runs.iter().map(|r| (r.seed, figure.value_in_run(r))).collect()
+        runs.iter().map(|r| (r.seed, statistic.value_in_run(r))).collect()
     });
     let equal = sides.paired
         && found.p_value >= 1.0
@@ -498,7 +501,7 @@ fn compare_figure(
         Verdict::Equal
     } else if adjusted > SIGNIFICANCE || small || found.direction == 0.0 {
         Verdict::None
-    } else if (found.direction > 0.0) == figure.more_is_better() {
+    } else if (found.direction > 0.0) == statistic.more_is_better() {
         Verdict::Better
     } else {
         Verdict::Worse
@@ -516,10 +519,10 @@ fn compare_figure(
         note.push("the entire 95% CI is below the margin".to_owned());
     }
     let undecided = verdict == Verdict::None && !small;
-    FigureComparison {
-        figure: figure.to_string(),
-        unit: units::name(figure.unit()),
-        better: if figure.more_is_better() { "higher" } else { "lower" },
+    StatisticComparison {
+        statistic: statistic.to_string(),
+        unit: units::name(statistic.unit()),
+        better: if statistic.more_is_better() { "higher" } else { "lower" },
         a: Some(found.a).filter(|v| v.is_finite()),
         b: Some(found.b).filter(|v| v.is_finite()),
         missing: found.missing,
@@ -534,21 +537,22 @@ fn compare_figure(
         smallest_detectable: power.smallest.and_then(relative).filter(|_| undecided),
         more_seeds: power.more_seeds.filter(|_| undecided),
         note: note.join("; "),
-        events: events(sides, figure),
+        events: events(sides, statistic),
         shown: false,
         is_undecided: undecided,
         enough_runs: power.enough_runs,
         direction: found.direction,
-        spec: *figure,
+        spec: *statistic,
         runs,
     }
 }
 
 /// Returns the event count and node-hours of each side, if the metric counts events.
-fn events(sides: &test::Sides<'_>, figure: &Figure) -> Option<[(u64, f64); 2]> {
-    let countable = figure.metric.kind == MetricKind::Counter && figure.metric.unit == Unit::Count;
+fn events(sides: &test::Sides<'_>, statistic: &Statistic) -> Option<[(u64, f64); 2]> {
+    let countable =
+        statistic.metric.kind == MetricKind::Counter && statistic.metric.unit == Unit::Count;
     let events_and_hours = |runs: &[&Run]| {
-        let view = MetricView::new(runs.iter().copied(), figure.metric);
+        let view = MetricView::new(runs.iter().copied(), statistic.metric);
         (view.count(), view.exposure_node_hours())
     };
     countable.then(|| sides.runs.map(events_and_hours))

@@ -2,7 +2,7 @@
 
 use wavetank_sim_core::sanitize::sanitize;
 
-use super::{Comparison, FigureComparison, Verdict, document, sentence, words};
+use super::{Comparison, StatisticComparison, Verdict, document, sentence, words};
 use crate::{
     answers::{
         next_steps::{Step, seeds_option},
@@ -10,7 +10,7 @@ use crate::{
     },
     document::{Cell, Table},
     format::RenderOptions,
-    report::Figure,
+    report::Statistic,
     scorecard,
     terminal::{
         TextPage, Tone,
@@ -51,7 +51,7 @@ fn render(c: &Comparison, options: &RenderOptions) -> String {
     }
     page.line("");
     page.out += &table(c).text(page.width, page.color);
-    if let Some(note) = scorecard::not_measured(&figures(c)) {
+    if let Some(note) = scorecard::not_measured(&statistics(c)) {
         page.paragraph(2, style::FAINT, &note);
     }
     thresholds_and_conditions(&mut page, c);
@@ -125,23 +125,23 @@ fn next_steps(page: &mut TextPage, c: &Comparison, options: &RenderOptions) {
         0 | 1 => String::new(),
         n => format!(" and {n} settings"),
     };
-    let figures = match c.figures.len() {
+    let statistics = match c.statistics.len() {
         _ if options.full => String::new(),
         1 => format!("Metric details{settings}: --full. "),
         n => format!("All {n} metrics{settings}: --full. "),
     };
     let picture = options.pictures("compare.html");
-    page.paragraph(0, style::FAINT, &format!("{figures}Report: {picture}"));
+    page.paragraph(0, style::FAINT, &format!("{statistics}Report: {picture}"));
 }
 
 /// Returns the metrics of the summary table.
-pub(super) fn figures(c: &Comparison) -> Vec<Figure> {
+pub(super) fn statistics(c: &Comparison) -> Vec<Statistic> {
     c.rows().iter().map(|row| row.spec).chain(c.lost.iter().copied()).collect()
 }
 
 /// Returns the summary table: both values of each metric, the change and the verdict.
 pub(super) fn table(c: &Comparison) -> Table {
-    let row = |row: &FigureComparison| {
+    let row = |row: &StatisticComparison| {
         let (verdict, tone) = match row.verdict {
             Verdict::Better => ("✓ better", Tone::Good),
             Verdict::Worse => ("✗ worse", Tone::Bad),
@@ -165,7 +165,7 @@ pub(super) fn table(c: &Comparison) -> Table {
 
 /// Returns the additional seeds needed to resolve an inconclusive metric, if that number is
 /// practical.
-fn seeds_to_decide(row: &FigureComparison) -> Option<u64> {
+fn seeds_to_decide(row: &StatisticComparison) -> Option<u64> {
     let seeds = row.runs[0].len() as u64;
     let more = row.more_seeds.filter(|_| row.verdict == Verdict::None)?;
     (more <= MAX_SEEDS_FACTOR * seeds.max(MIN_SEEDS)).then_some(more)

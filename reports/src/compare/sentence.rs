@@ -2,10 +2,10 @@
 
 use wavetank_sim_core::metrics::MetricRole;
 
-use super::{Comparison, FigureComparison, SettingDifference, Verdict, words};
+use super::{Comparison, SettingDifference, StatisticComparison, Verdict, words};
 use crate::{
     keys,
-    report::{Figure, ThresholdVerdict},
+    report::{Statistic, ThresholdVerdict},
     scorecard::{self, LARGE},
     terminal::Tone,
 };
@@ -21,8 +21,8 @@ const MAX_THRESHOLDS: usize = 2;
 /// Marks the rows of the table: the `named` metrics, the metrics of thresholds, and any other
 /// result that tells something new about its topic.
 pub(super) fn select_rows(
-    rows: &mut [FigureComparison],
-    named: &[Figure],
+    rows: &mut [StatisticComparison],
+    named: &[Statistic],
     thresholds: &[ThresholdVerdict],
 ) {
     for row in rows.iter_mut() {
@@ -36,7 +36,7 @@ pub(super) fn select_rows(
     for i in others {
         let row = &rows[i];
         let is_notable = row.verdict == Verdict::Better || row.is_regression();
-        let says_the_same = |other: &FigureComparison| {
+        let says_the_same = |other: &StatisticComparison| {
             other.shown
                 && other.spec.metric.topic == row.spec.metric.topic
                 && if row.is_regression() {
@@ -54,7 +54,7 @@ pub(super) fn select_rows(
     }
 }
 
-impl FigureComparison {
+impl StatisticComparison {
     /// Returns whether B is worse: significantly, or by a large factor that is still undecided.
     pub fn is_regression(&self) -> bool {
         self.verdict == Verdict::Worse || self.is_undecided && self.change().factor() >= LARGE
@@ -86,7 +86,7 @@ pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     rows.sort_by(|a, b| b.change().factor().total_cmp(&a.change().factor()));
     let worse: Vec<_> = rows.iter().copied().filter(|row| row.is_regression()).collect();
     let better: Vec<_> = rows.iter().copied().rev().filter(|row| row.is_improvement()).collect();
-    let list = |rows: &[&FigureComparison], noun: &str| {
+    let list = |rows: &[&StatisticComparison], noun: &str| {
         let first = rows.first()?.clause();
         Some(match rows.len() - 1 {
             0 => first,
@@ -107,8 +107,8 @@ pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     parts.extend(broken.iter().map(|list| format!("now fails {list}")));
     parts.extend(mended.iter().map(|list| format!("now passes {list}")));
 
-    let confirmed = |rows: &[&FigureComparison]| rows.iter().any(|row| !row.is_undecided);
-    let is_large = |row: &&FigureComparison| !row.is_undecided && row.change().factor() >= LARGE;
+    let confirmed = |rows: &[&StatisticComparison]| rows.iter().any(|row| !row.is_undecided);
+    let is_large = |row: &&StatisticComparison| !row.is_undecided && row.change().factor() >= LARGE;
     let only_worse = confirmed(&worse) && !confirmed(&better);
     let has_failure = !c.passed || broken.is_some() || !c.new_problems.is_empty();
     let tone = if has_failure || only_worse || worse.iter().any(is_large) {
@@ -123,10 +123,10 @@ pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
 
 /// Explains why no difference is named.
 fn without_difference(c: &Comparison) -> String {
-    let lacks_seeds = |row: &&FigureComparison| row.direction != 0.0 && !row.enough_runs;
-    if c.figures.is_empty() {
+    let lacks_seeds = |row: &&StatisticComparison| row.direction != 0.0 && !row.enough_runs;
+    if c.statistics.is_empty() {
         "A and B have no metrics in common".to_owned()
-    } else if c.identical && c.count(Verdict::Equal) == c.figures.len() {
+    } else if c.identical && c.count(Verdict::Equal) == c.statistics.len() {
         // Metrics that depend on labels can differ even if the digests match.
         "no difference, all runs are identical".to_owned()
     } else if c.rows().iter().any(lacks_seeds) {

@@ -19,13 +19,13 @@ impl Comparison {
              verdict,smallest,more_seeds\n",
         );
         let number = |v: Option<f64>| v.map_or_else(String::new, |v| v.to_string());
-        for r in &self.figures {
+        for r in &self.statistics {
             let verdict = match r.verdict {
                 Verdict::None => "none",
                 other => words::verdict(other).1,
             };
             let cells = [
-                r.figure.clone(),
+                r.statistic.clone(),
                 r.unit.to_owned(),
                 r.better.to_owned(),
                 number(r.a),
@@ -53,13 +53,17 @@ impl Comparison {
     /// the run lacks the metric.
     pub fn runs_csv(&self) -> String {
         let mut out = String::from("figure,side,seed,value,unit\n");
-        for row in &self.figures {
+        for row in &self.statistics {
             for (side, runs) in ["a", "b"].iter().zip(&row.runs) {
                 for (seed, value) in runs {
                     let value =
                         value.filter(|v| v.is_finite()).map_or_else(String::new, |v| v.to_string());
-                    let _ =
-                        writeln!(out, "{},{side},{seed},{value},{}", quote(&row.figure), row.unit);
+                    let _ = writeln!(
+                        out,
+                        "{},{side},{seed},{value},{}",
+                        quote(&row.statistic),
+                        row.unit
+                    );
                 }
             }
         }
@@ -73,10 +77,10 @@ impl Comparison {
         let broken = broken
             .map(|c| format!("regression check failed: {}: {}", c.condition, c.why))
             .collect();
-        let worse = self.figures.iter().filter(|row| row.verdict == Verdict::Worse);
+        let worse = self.statistics.iter().filter(|row| row.verdict == Verdict::Worse);
         let worse = worse.map(|row| {
             let [a, b] = [row.a, row.b].map(|v| words::value(row, v));
-            format!("{} regressed from {a} to {b}: {}", row.figure, words::difference(row))
+            format!("{} regressed from {a} to {b}: {}", row.statistic, words::difference(row))
         });
         let (mut out, mut more) = (String::new(), Vec::new());
         for (level, mut texts) in [("error", broken), ("warning", worse.collect::<Vec<String>>())] {

@@ -13,7 +13,7 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    report::{Figure, MEDIAN, MetricView, Run, RunMetric},
+    report::{MEDIAN, MetricView, Run, RunMetric, Statistic},
     stats::{
         Interval, bounds,
         paired::{self, Difference},
@@ -46,10 +46,10 @@ impl Sides<'_> {
     }
 
     /// Returns the values for A and B, or `None` if either side lacks the metric.
-    fn values(&self, figure: &Figure) -> Option<[f64; 2]> {
+    fn values(&self, statistic: &Statistic) -> Option<[f64; 2]> {
         let value = |runs: &[&Run]| {
-            let value = figure.value_over(runs.iter().copied())?;
-            let per_run = figure.aggregate == Aggregate::Count && self.summed_runs() == 1.0;
+            let value = statistic.value_over(runs.iter().copied())?;
+            let per_run = statistic.aggregate == Aggregate::Count && self.summed_runs() == 1.0;
             Some(if per_run { value / runs.len() as f64 } else { value })
         };
         Some([value(self.runs[0])?, value(self.runs[1])?])
@@ -83,16 +83,16 @@ pub(super) struct TestResult {
 }
 
 /// Tests a metric. Returns `None` if either side lacks it.
-pub(super) fn test(sides: &Sides<'_>, figure: &Figure) -> Option<TestResult> {
-    let [a, b] = sides.values(figure)?;
+pub(super) fn test(sides: &Sides<'_>, statistic: &Statistic) -> Option<TestResult> {
+    let [a, b] = sides.values(statistic)?;
     let (difference, direction) = (b - a, minus(b, a));
     let base = TestResult { a, b, difference, direction, p_value: 1.0, ..TestResult::default() };
-    Some(match (figure.metric.kind, figure.aggregate) {
-        (MetricKind::Counter, _) => counter(sides, figure, base),
-        (MetricKind::Gauge, Aggregate::Min) => extreme(sides, figure, base, LEAST),
-        (MetricKind::Gauge, Aggregate::Max) => extreme(sides, figure, base, GREATEST),
-        (MetricKind::Gauge, _) => mean(sides, |run| run.part_of_mean(figure.metric.name), base),
-        (MetricKind::Trend, _) => trend(sides, figure, base),
+    Some(match (statistic.metric.kind, statistic.aggregate) {
+        (MetricKind::Counter, _) => counter(sides, statistic, base),
+        (MetricKind::Gauge, Aggregate::Min) => extreme(sides, statistic, base, LEAST),
+        (MetricKind::Gauge, Aggregate::Max) => extreme(sides, statistic, base, GREATEST),
+        (MetricKind::Gauge, _) => mean(sides, |run| run.part_of_mean(statistic.metric.name), base),
+        (MetricKind::Trend, _) => trend(sides, statistic, base),
     })
 }
 
@@ -136,15 +136,15 @@ fn count(sides: &Sides<'_>, part: impl Fn(&Run) -> (f64, f64), base: TestResult)
     }
 }
 
-fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
+fn counter(sides: &Sides<'_>, statistic: &Statistic, base: TestResult) -> TestResult {
     // A run's count and its denominator.
     let counted = |run: &Run| {
-        let weight = match figure.aggregate {
-            Aggregate::Rate => run.exposure_of(figure.metric.name),
-            Aggregate::Share => run.part_and_whole(figure.metric)?.1 as f64,
+        let weight = match statistic.aggregate {
+            Aggregate::Rate => run.exposure_of(statistic.metric.name),
+            Aggregate::Share => run.part_and_whole(statistic.metric)?.1 as f64,
             _ => 1.0,
         };
-        Some((run.count(figure.metric)?, weight))
+        Some((run.count(statistic.metric)?, weight))
     };
     let has_events = sides.runs.map(|runs| runs.iter().filter_map(|r| counted(r)).any(|c| c.0 > 0));
     if has_events == [false; 2] {
@@ -154,7 +154,7 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
     }
     let floats =
         |run: &Run| counted(run).map_or((0.0, 0.0), |(count, weight)| (count as f64, weight));
-    let is_sum = figure.aggregate == Aggregate::Count;
+    let is_sum = statistic.aggregate == Aggregate::Count;
     let found = if is_sum { count(sides, floats, base) } else { mean(sides, floats, base) };
     if has_events == [true; 2] {
         return found;
@@ -163,8 +163,8 @@ fn counter(sides: &Sides<'_>, figure: &Figure, base: TestResult) -> TestResult {
     TestResult { interval: [None, None], ratio: None, ..found }
 }
 
-fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult {
-    let name = figure.metric.name;
+fn trend(sides: &Sides<'_>, statistic: &Statistic, mut base: TestResult) -> TestResult {
+    let name = statistic.metric.name;
     let samples = |run: &&Run| -> Vec<Option<f64>> {
         let all = run.metrics.get(name).into_iter().flat_map(RunMetric::samples);
         all.map(|value| value.map(|v| v as f64)).collect()
@@ -181,9 +181,9 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
     if ma + mb > 0 {
         base.notes.push(format!("never completed: {ma} of {na} in A, {mb} of {nb} in B"));
     }
-    let percentile = match figure.aggregate {
+    let percentile = match statistic.aggregate {
         Aggregate::Count => return count(sides, |run| (samples(&run).len() as f64, 1.0), base),
-        Aggregate::Mean if ma + mb > 0 => return rank_test(sides, figure, more_missing, base),
+        Aggregate::Mean if ma + mb > 0 => return rank_test(sides, statistic, more_missing, base),
         Aggregate::Mean => return mean(sides, |run| run.part_of_mean(name), base),
         Aggregate::Min => LEAST,
         Aggregate::Max => GREATEST,
@@ -192,7 +192,7 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
     };
     let found = permutation_test(sides, &a, &b, base, percentile);
     if !found.test.is_empty() {
-        return with_intervals(sides, figure, found);
+        return with_intervals(sides, statistic, found);
     }
     // The percentile is infinite on one side, so compare the fractions of missing samples.
     let part = |run: &Vec<Option<f64>>| {
@@ -211,11 +211,11 @@ fn trend(sides: &Sides<'_>, figure: &Figure, mut base: TestResult) -> TestResult
 /// samples are skipped. `more_missing` is B's fraction of missing samples minus A's.
 fn rank_test(
     sides: &Sides<'_>,
-    figure: &Figure,
+    statistic: &Statistic,
     more_missing: f64,
     mut base: TestResult,
 ) -> TestResult {
-    let values = |runs: &[&Run]| runs.iter().map(|run| figure.value_in_run(run)).collect();
+    let values = |runs: &[&Run]| runs.iter().map(|run| statistic.value_in_run(run)).collect();
     let [a, b]: [Vec<Option<f64>>; 2] = sides.runs.map(values);
     let (test, (direction, p_value)) = if sides.paired {
         let pairs = a.into_iter().zip(b).filter_map(|(a, b)| Some((a?, b?)));
@@ -234,9 +234,9 @@ fn rank_test(
 }
 
 /// Tests a percentile of a gauge, which has one level for each run.
-fn extreme(sides: &Sides<'_>, figure: &Figure, base: TestResult, p: Percent) -> TestResult {
+fn extreme(sides: &Sides<'_>, statistic: &Statistic, base: TestResult, p: Percent) -> TestResult {
     let [a, b] = sides.runs.map(|runs| -> Vec<Vec<Option<f64>>> {
-        runs.iter().map(|r| figure.value_in_run(r).map(Some).into_iter().collect()).collect()
+        runs.iter().map(|r| statistic.value_in_run(r).map(Some).into_iter().collect()).collect()
     });
     permutation_test(sides, &a, &b, base, p)
 }
@@ -254,10 +254,10 @@ fn permutation_test(
 }
 
 /// Adds the intervals of a difference between finite percentiles, from the interval of each side.
-fn with_intervals(sides: &Sides<'_>, figure: &Figure, found: TestResult) -> TestResult {
-    let [a, b] = sides.runs.map(|runs| MetricView::new(runs.iter().copied(), figure.metric));
+fn with_intervals(sides: &Sides<'_>, statistic: &Statistic, found: TestResult) -> TestResult {
+    let [a, b] = sides.runs.map(|runs| MetricView::new(runs.iter().copied(), statistic.metric));
     let both = [(found.a, &a), (found.b, &b)];
-    let estimates = both.map(|(value, view)| (value, figure.interval_of(view)));
+    let estimates = both.map(|(value, view)| (value, statistic.interval_of(view)));
     // The fraction of each run's samples at or below its side's percentile.
     let [of_a, of_b] = both.map(|(value, view)| -> Vec<f64> {
         let by_run = view.samples_by_run();

@@ -92,12 +92,12 @@ fn runs(rng: &mut impl Rng, k: usize, scale: f64, mean_events: f64) -> Vec<Made>
     (0..k).map(one).collect()
 }
 
-fn options(figures: &[&str]) -> CompareOptions {
-    let figures = figures.iter().map(|f| Figure::parse(f).expect(f)).collect();
-    CompareOptions { figures, ..CompareOptions::default() }
+fn options(statistics: &[&str]) -> CompareOptions {
+    let statistics = statistics.iter().map(|f| Statistic::parse(f).expect(f)).collect();
+    CompareOptions { statistics, ..CompareOptions::default() }
 }
 
-const FIGURES: [&str; 6] = [
+const STATISTICS: [&str; 6] = [
     "detection.all:med",
     "detection.all:p(99)",
     "detection.all:avg",
@@ -111,21 +111,21 @@ fn the_type_i_error_rate_matches_the_significance_level() {
     const ROUNDS: usize = 400;
     for (k, events) in [(6, 0.3), (9, 2.0)] {
         let mut rng = chacha(7, k as u64);
-        let (mut rejected, mut any) = ([0; FIGURES.len()], 0);
+        let (mut rejected, mut any) = ([0; STATISTICS.len()], 0);
         for _ in 0..ROUNDS {
             let [a, b] = [(); 2].map(|()| report("x", 1, &runs(&mut rng, k, 1.0, events), ""));
-            let c = Comparison::new(&a, &b, options(&FIGURES));
-            for (row, count) in c.figures.iter().zip(&mut rejected) {
+            let c = Comparison::new(&a, &b, options(&STATISTICS));
+            for (row, count) in c.statistics.iter().zip(&mut rejected) {
                 *count += usize::from(row.p_value <= SIGNIFICANCE);
             }
             any += usize::from(c.count(Verdict::Better) + c.count(Verdict::Worse) > 0);
         }
-        for (figure, count) in FIGURES.iter().zip(rejected) {
+        for (statistic, count) in STATISTICS.iter().zip(rejected) {
             // The expected count is 20, and three standard deviations are 13. Counts and maxima
             // often tie, so their tests reject less often than the significance level allows.
-            let tied = figure.starts_with("false") || figure.ends_with(":max");
+            let tied = statistic.starts_with("false") || statistic.ends_with(":max");
             let least = if tied { 0 } else { 4 };
-            assert!((least..=33).contains(&count), "{figure}, {k} seeds: {count} of {ROUNDS}");
+            assert!((least..=33).contains(&count), "{statistic}, {k} seeds: {count} of {ROUNDS}");
         }
         assert!(any <= 33, "{k} seeds: {any} of {ROUNDS}");
     }
@@ -145,7 +145,7 @@ fn clustered_events_are_not_treated_as_independent() {
             report("x", 1, &runs, "")
         });
         let c = Comparison::new(&a, &b, options(&["false_positives.episodes:rate"]));
-        rejected += u32::from(c.figures[0].p_value <= SIGNIFICANCE);
+        rejected += u32::from(c.statistics[0].p_value <= SIGNIFICANCE);
     }
     assert!(rejected <= 20, "{rejected} of 200");
 }
@@ -161,8 +161,8 @@ fn the_summary_claims_no_reduction_factor_for_clustered_events() {
         };
         report("x", 1, &(0..20).map(made).collect::<Vec<_>>(), digest)
     };
-    let figures = options(&["false_positives.episodes:rate"]);
-    let said = Comparison::new(&side(10, ""), &side(0, "b"), figures).summary;
+    let statistics = options(&["false_positives.episodes:rate"]);
+    let said = Comparison::new(&side(10, ""), &side(0, "b"), statistics).summary;
     assert!(said.ends_with(": fewer false positives (4/h → 0/h)"), "{said}");
 }
 
@@ -175,9 +175,9 @@ fn the_number_of_additional_seeds_is_shown_as_an_estimate() {
             |i| Made { detection: vec![], false_positives: u64::from(i < events), bandwidth: 1.0 };
         report("x", 1, &(0..20).map(made).collect::<Vec<_>>(), digest)
     };
-    let figures = options(&["false_positives.episodes:rate"]);
-    let c = Comparison::new(&side(0, ""), &side(3, "b"), figures);
-    assert_eq!(words::notes(&c.figures[0]), "needs about 27 more seeds");
+    let statistics = options(&["false_positives.episodes:rate"]);
+    let c = Comparison::new(&side(0, ""), &side(3, "b"), statistics);
+    assert_eq!(words::notes(&c.statistics[0]), "needs about 27 more seeds");
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn the_summary_claims_only_what_the_data_supports() {
 }
 
 fn verdicts(c: &Comparison) -> Vec<(&str, Verdict)> {
-    c.figures.iter().map(|r| (r.figure.as_str(), r.verdict)).collect()
+    c.statistics.iter().map(|r| (r.statistic.as_str(), r.verdict)).collect()
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn a_real_effect_is_detected_with_the_correct_direction() {
     let a = report("x", 1, &runs(&mut rng, 20, 1.0, 0.2), "");
     let b = report("x", 1, &runs(&mut rng, 20, 1.3, 3.0), "b");
     let c = Comparison::new(&a, &b, CompareOptions::default());
-    let names: Vec<&str> = c.figures.iter().map(|r| r.figure.as_str()).collect();
+    let names: Vec<&str> = c.statistics.iter().map(|r| r.statistic.as_str()).collect();
     let usual = [
         "detection.all:med",
         "detection.all:p(99)",
@@ -233,16 +233,19 @@ fn a_real_effect_is_detected_with_the_correct_direction() {
         "bandwidth.node:avg",
     ];
     assert_eq!(names, usual, "expected the default metrics and the threshold's metric");
-    assert_eq!((c.figures[0].verdict, c.figures[3].verdict), (Verdict::Worse, Verdict::Worse));
-    let bandwidth = c.figures.last().expect("the comparison has a row");
     assert_eq!(
-        (bandwidth.figure.as_str(), bandwidth.verdict),
+        (c.statistics[0].verdict, c.statistics[3].verdict),
+        (Verdict::Worse, Verdict::Worse)
+    );
+    let bandwidth = c.statistics.last().expect("the comparison has a row");
+    assert_eq!(
+        (bandwidth.statistic.as_str(), bandwidth.verdict),
         ("bandwidth.node:avg", Verdict::Worse)
     );
     let relative = bandwidth.relative.expect("the row has a relative difference");
     assert!((relative - 0.3).abs() < 0.03, "{relative}");
     let turned = Comparison::new(&b, &a, CompareOptions::default());
-    assert_eq!(turned.figures.last().map(|r| r.verdict), Some(Verdict::Better));
+    assert_eq!(turned.statistics.last().map(|r| r.verdict), Some(Verdict::Better));
     expect![[r#"
         x vs. itself: more false positives (0.4/h → 3.1/h) and 3 more regressions
         x vs. itself: fewer false positives (3.1/h → 0.4/h) and 3 more improvements
@@ -256,7 +259,7 @@ fn a_real_effect_is_detected_with_the_correct_direction() {
         verdicts(&c),
         [("detection.all:med", Verdict::None), ("bandwidth.node:avg", Verdict::None)]
     );
-    assert!(c.figures[1].note.contains("below the margin"));
+    assert!(c.statistics[1].note.contains("below the margin"));
 }
 
 #[test]
@@ -264,19 +267,19 @@ fn runs_with_equal_digests_are_reported_as_identical() {
     let mut rng = chacha(1, 2);
     let made = runs(&mut rng, 5, 1.0, 0.2);
     let (a, b) = (report("x", 1, &made, "h"), report("x", 1, &made, "h"));
-    let c = Comparison::new(&a, &b, options(&FIGURES));
+    let c = Comparison::new(&a, &b, options(&STATISTICS));
     assert!(c.identical);
     assert_eq!(c.summary, "x vs. itself: no difference, all runs are identical");
-    assert_eq!(c.count(Verdict::Equal), c.figures.len());
+    assert_eq!(c.count(Verdict::Equal), c.statistics.len());
     // Zone labels change the cross-zone traffic, but not the history.
     let labelled: Vec<Made> =
         made.iter().map(|m| Made { bandwidth: 4.0 * m.bandwidth, ..m.clone() }).collect();
-    let c = Comparison::new(&a, &report("x", 1, &labelled, "h"), options(&FIGURES));
+    let c = Comparison::new(&a, &report("x", 1, &labelled, "h"), options(&STATISTICS));
     assert!(c.identical && c.summary.contains("higher bandwidth"), "{}", c.summary);
     // Runs with the same metrics but different histories are equal, not identical.
-    let c = Comparison::new(&a, &report("x", 1, &made, "other"), options(&FIGURES));
+    let c = Comparison::new(&a, &report("x", 1, &made, "other"), options(&STATISTICS));
     assert!(!c.identical);
-    assert_eq!(c.count(Verdict::Equal), c.figures.len());
+    assert_eq!(c.count(Verdict::Equal), c.statistics.len());
 }
 
 #[test]
@@ -293,14 +296,14 @@ fn common_seeds_are_paired_and_unmatched_seeds_are_skipped() {
         (true, 6, 3, 0)
     );
     // Each pair differs by 1, while the runs vary by up to 100.
-    assert_eq!(c.figures[0].verdict, Verdict::Worse);
+    assert_eq!(c.statistics[0].verdict, Verdict::Worse);
     assert!(c.warnings.iter().any(|w| w == "skipped 3 runs of A with no matching seed in B"));
     assert!(c.warnings.iter().any(|w| w == "different scenarios: x and y"));
     let far = report("x", 100, &shifted, "");
     let c = Comparison::new(&a, &far, options(&["bandwidth.node:avg"]));
     assert!(!c.seeds.paired && c.warnings[0].contains("no seeds in common"));
-    assert_eq!(c.figures[0].verdict, Verdict::None);
-    assert_eq!(c.figures[0].test, "Welch's t");
+    assert_eq!(c.statistics[0].verdict, Verdict::None);
+    assert_eq!(c.statistics[0].test, "Welch's t");
 }
 
 #[test]
@@ -335,25 +338,26 @@ fn missing_samples_are_compared_by_rank_and_fraction() {
     let never: Vec<Made> = (0..12).map(|_| made(0.0)).collect();
     let one: Vec<Made> =
         (0..12).map(|i| made(if i == 3 { 0.0 } else { 4.0 + f64::from(i) })).collect();
-    let figures = ["detection.all:med", "detection.all:avg", "detection.all:max"];
+    let statistics = ["detection.all:med", "detection.all:avg", "detection.all:max"];
     let c =
-        Comparison::new(&report("x", 1, &a, ""), &report("x", 1, &never, ""), options(&figures));
-    for row in &c.figures {
+        Comparison::new(&report("x", 1, &a, ""), &report("x", 1, &never, ""), options(&statistics));
+    for row in &c.statistics {
         assert_eq!((row.verdict, row.b, row.difference), (Verdict::Worse, None, None), "{row:?}");
         assert!(row.note.contains("0 of 12 in A, 12 of 12 in B"), "{}", row.note);
     }
     let back =
-        Comparison::new(&report("x", 1, &never, ""), &report("x", 1, &a, ""), options(&figures));
+        Comparison::new(&report("x", 1, &never, ""), &report("x", 1, &a, ""), options(&statistics));
     assert_eq!(back.count(Verdict::Better), 3);
     // One missing sample in 12 is too few for a verdict on the maximum. All other samples are one
     // second earlier.
-    let c = Comparison::new(&report("x", 1, &a, ""), &report("x", 1, &one, ""), options(&figures));
-    assert_eq!(c.figures[2].verdict, Verdict::None);
-    assert!(c.figures.iter().all(|r| r.difference.is_none() == r.b.is_none()));
+    let c =
+        Comparison::new(&report("x", 1, &a, ""), &report("x", 1, &one, ""), options(&statistics));
+    assert_eq!(c.statistics[2].verdict, Verdict::None);
+    assert!(c.statistics.iter().all(|r| r.difference.is_none() == r.b.is_none()));
     let both = Comparison::new(
         &report("x", 1, &never, ""),
         &report("x", 1, &never, "z"),
-        options(&figures),
+        options(&statistics),
     );
     assert_eq!(both.count(Verdict::Equal), 3);
 }
@@ -365,7 +369,7 @@ fn zero_counts_bound_the_fraction_of_runs_but_not_the_rate() {
         |counts: &[u64]| report("x", 1, &counts.iter().map(|&n| made(n)).collect::<Vec<_>>(), "");
     let compare = |a: &[u64], b: &[u64]| {
         Comparison::new(&side(a), &side(b), options(&["false_positives.episodes:rate"]))
-            .figures
+            .statistics
             .remove(0)
     };
     let zero = compare(&[0; 4], &[0; 4]);
@@ -390,7 +394,7 @@ fn counts_are_compared_per_run_when_the_run_counts_differ() {
     for (few, many) in [(3, 8), (30, 80)] {
         let (a, b) = (side(1, 60, few), side(100, 12, many));
         let c = Comparison::new(&a, &b, options(&["false_positives.episodes:count"]));
-        let row = &c.figures[0];
+        let row = &c.statistics[0];
         let per_run = [few, many].map(|deaths| Some(deaths as f64 + 1.0));
         assert_eq!((row.verdict, [row.a, row.b]), (Verdict::Worse, per_run), "{row:?}");
     }
@@ -409,7 +413,7 @@ fn fractions_are_compared_as_fractions_rather_than_counts() {
     };
     let compare = |a: (u64, u64), b: (u64, u64)| {
         let (a, b) = (side(a.0, a.1), side(b.0, b.1));
-        Comparison::new(&a, &b, options(&["silences.late:share"])).figures.remove(0)
+        Comparison::new(&a, &b, options(&["silences.late:share"])).statistics.remove(0)
     };
     // B has twice as many late silences out of four times the total.
     for (late, all) in [(2, 100), (50, 100)] {
@@ -434,8 +438,8 @@ fn more_members_do_not_make_late_silences_look_fewer() {
         Report::new(ScenarioInfo::default(), (1..=20).map(one).collect(), &[wanted])
     };
     let c = Comparison::new(&side(3_600_000), &side(7_200_000), CompareOptions::default());
-    let late = c.figures.iter().filter(|row| row.figure.starts_with("silences.late"));
-    let late: Vec<_> = late.map(|row| (row.figure.as_str(), row.difference)).collect();
+    let late = c.statistics.iter().filter(|row| row.statistic.starts_with("silences.late"));
+    let late: Vec<_> = late.map(|row| (row.statistic.as_str(), row.difference)).collect();
     assert_eq!(late, [("silences.late:share", Some(0.0))]);
 }
 
@@ -451,7 +455,7 @@ fn failed_leaves_are_not_normalized_by_cluster_size() {
         Report::new(ScenarioInfo::default(), (1..=20).map(one).collect(), &[])
     };
     let c = Comparison::new(&side(3_600_000), &side(7_200_000), CompareOptions::default());
-    let leaves = c.figures.iter().find(|row| row.figure.starts_with("left_as_failed"));
+    let leaves = c.statistics.iter().find(|row| row.statistic.starts_with("left_as_failed"));
     assert_eq!(leaves.map(|row| row.difference), Some(Some(0.0)));
 }
 
@@ -462,7 +466,7 @@ fn a_mean_has_no_verdict_for_one_missing_sample() {
         report("x", 1, &seconds.iter().map(made).collect::<Vec<_>>(), "")
     };
     let compare = |a: &Report, b: &Report| {
-        let row = Comparison::new(a, b, options(&["detection.all:avg"])).figures.remove(0);
+        let row = Comparison::new(a, b, options(&["detection.all:avg"])).statistics.remove(0);
         (row.verdict, row.p_value < SIGNIFICANCE)
     };
     let (slow, fast) = ([9.0; 12], [[5.0; 11].as_slice(), &[0.0]].concat());
@@ -480,7 +484,7 @@ fn inconclusive_metrics_report_the_detectable_effect_and_seeds_needed() {
         &report("x", 1, &b, ""),
         options(&["bandwidth.node:avg", "detection.all:med"]),
     );
-    let row = &c.figures[0];
+    let row = &c.statistics[0];
     // The differences 1, 0, 1, -1, 1 have a mean of 0.4 and a standard error of 0.4. At level 0.025
     // with 4 degrees of freedom, the t quantiles are 3.495 and 0.941.
     assert!(
@@ -494,7 +498,7 @@ fn inconclusive_metrics_report_the_detectable_effect_and_seeds_needed() {
     assert_eq!((row.verdict, row.more_seeds), (Verdict::None, Some(43)));
     // A permutation test on five pairs cannot reject, because its minimum p-value is 1/16. A
     // p-value below 0.025 needs seven pairs.
-    let row = &c.figures[1];
+    let row = &c.statistics[1];
     assert_eq!(
         (row.p_value >= 1.0 / 16.0, row.smallest_detectable, row.more_seeds),
         (true, None, Some(2))
@@ -595,9 +599,9 @@ fn a_condition_fails_if_there_are_too_few_seeds_to_test_it() {
 }
 
 /// Evaluates a condition on the given metric, comparing B with A.
-fn judged(figure: &str, a: &Report, b: &Report) -> ConditionResult {
-    let conditions = vec![Condition::parse(figure).expect("the condition is valid")];
-    let options = CompareOptions { conditions, ..options(&[figure]) };
+fn judged(statistic: &str, a: &Report, b: &Report) -> ConditionResult {
+    let conditions = vec![Condition::parse(statistic).expect("the condition is valid")];
+    let options = CompareOptions { conditions, ..options(&[statistic]) };
     Comparison::new(a, b, options).conditions.remove(0)
 }
 
@@ -686,7 +690,7 @@ fn every_output_format_is_well_formed() {
         let columns = |line: &str| line.split(',').count();
         assert!(table.lines().all(|l| columns(l) == columns(table.lines().next().unwrap_or(""))));
     }
-    assert_eq!(c.runs_csv().lines().count(), 1 + c.figures.len() * 24);
+    assert_eq!(c.runs_csv().lines().count(), 1 + c.statistics.len() * 24);
     assert!(c.github().starts_with("::error title=wavetank compare::"));
     let plot = c.plot().expect("the plot exists");
     assert_eq!((plot.name.as_str(), plot.svg.contains("<svg")), ("compare", true));

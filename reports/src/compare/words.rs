@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::{Comparison, FigureComparison, Pairing, SideInfo, Verdict};
+use super::{Comparison, Pairing, SideInfo, StatisticComparison, Verdict};
 use crate::{
     scorecard,
     stats::Interval,
@@ -13,7 +13,7 @@ use crate::{
 impl Comparison {
     /// Summarizes the verdicts: `B is worse in 1 of 9 metrics and better in 2.`
     pub(crate) fn verdict_counts(&self) -> String {
-        let all = plural(self.figures.len(), "metric");
+        let all = plural(self.statistics.len(), "metric");
         match (self.count(Verdict::Worse), self.count(Verdict::Better)) {
             (0, 0) => format!("No significant difference in {all}."),
             (0, better) => format!("B is better in {better} of {all} and worse in none."),
@@ -52,12 +52,12 @@ pub(super) fn runs(seeds: &Pairing) -> String {
 }
 
 /// A side's value. `None` means "never".
-pub(super) fn value(row: &FigureComparison, value: Option<f64>) -> String {
+pub(super) fn value(row: &StatisticComparison, value: Option<f64>) -> String {
     scorecard::format(&row.spec, Some(value.unwrap_or(f64::INFINITY)))
 }
 
 /// The difference with its interval: relative if that is defined, else in the metric's unit.
-pub(super) fn difference(row: &FigureComparison) -> String {
+pub(super) fn difference(row: &StatisticComparison) -> String {
     if row.verdict == Verdict::Equal {
         return "0".to_owned();
     }
@@ -116,7 +116,7 @@ pub(super) fn verdict(verdict: Verdict) -> (&'static str, &'static str, Tone) {
 }
 
 /// Returns the caveats for a metric. May be empty.
-pub(super) fn notes(row: &FigureComparison) -> String {
+pub(super) fn notes(row: &StatisticComparison) -> String {
     let mut parts = Vec::new();
     match (row.smallest_detectable, row.more_seeds) {
         (Some(smallest), more) => {
@@ -155,7 +155,7 @@ pub(super) fn reading_guide(c: &Comparison) -> String {
     let mut out = format!(
         "Differences are B − A, relative to A unless A is zero, with 95% confidence intervals. \
          Across all {} verdicts, the probability of any false \"better\" or \"worse\" is at most 5% (Holm correction).",
-        c.figures.len()
+        c.statistics.len()
     );
     if c.margin > 0.0 {
         let _ = write!(out, " Differences below {}% are ignored.", percentage(c.margin * 100.0));

@@ -10,7 +10,7 @@ use wavetank_web::{BASE_STYLE, PLAYER_STYLE};
 
 use super::{Document, Headline, table};
 use crate::{
-    plots::Plot, replay::Replay, report::Figure, terminal::lines::words, vocabulary::full_name,
+    plots::Plot, replay::Replay, report::Statistic, terminal::lines::words, vocabulary::full_name,
 };
 
 const TEMPLATE: &str = include_str!("template.html");
@@ -37,7 +37,7 @@ pub(super) fn render(
     });
     environment.add_filter("cell_parts", cell_parts);
     environment.add_filter("head_parts", head_parts);
-    environment.add_filter("figure_in_words", figure_in_words);
+    environment.add_filter("statistic_in_words", statistic_in_words);
     environment.add_filter("keep_units", keep_units);
     // The `.html` extension enables escaping.
     environment.add_template("page.html", TEMPLATE).expect("the template is valid");
@@ -79,9 +79,9 @@ pub(super) fn render(
 /// Splits a table cell into lines: a value and its interval, or a metric's description and its
 /// name.
 fn cell_parts(text: Cow<'_, str>) -> Vec<String> {
-    match (table::split_interval(&text), Figure::parse(&text)) {
+    match (table::split_interval(&text), Statistic::parse(&text)) {
         (Some((value, interval)), _) => vec![value, interval.replace("..", " to ")],
-        (None, Ok(figure)) => vec![full_name(&figure), text.into_owned()],
+        (None, Ok(statistic)) => vec![full_name(&statistic), text.into_owned()],
         (None, Err(_)) => vec![text.into_owned()],
     }
 }
@@ -90,15 +90,16 @@ fn cell_parts(text: Cow<'_, str>) -> Vec<String> {
 /// lines.
 fn head_parts(text: &str) -> Vec<String> {
     let text = text.trim_start_matches('>');
-    let figure = text.replacen('\n', ":", 1);
-    let parts = cell_parts(Cow::Borrowed(&figure));
+    let statistic = text.replacen('\n', ":", 1);
+    let parts = cell_parts(Cow::Borrowed(&statistic));
     if parts.len() > 1 { parts } else { vec![text.replace('\n', " ")] }
 }
 
 /// Replaces a leading `metric:aggregation`, such as `detection.all:med`, with its description.
-fn figure_in_words(text: &str) -> String {
-    let (figure, rest) = text.split_at(text.find(',').unwrap_or(text.len()));
-    Figure::parse(figure).map_or_else(|_| text.to_owned(), |figure| full_name(&figure) + rest)
+fn statistic_in_words(text: &str) -> String {
+    let (statistic, rest) = text.split_at(text.find(',').unwrap_or(text.len()));
+    Statistic::parse(statistic)
+        .map_or_else(|_| text.to_owned(), |statistic| full_name(&statistic) + rest)
 }
 
 /// Puts non-breaking spaces between numbers and their units.

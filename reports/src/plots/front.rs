@@ -8,7 +8,7 @@ use super::{
     sheet::{Annotations, BLUE, INK, SECONDARY, Sheet, Stroke, Swatch, VERMILION, left_margin},
 };
 use crate::{
-    report::Figure,
+    report::Statistic,
     units::{capitalized, plural},
     vocabulary::{full_name, noun},
 };
@@ -51,13 +51,13 @@ impl Candidate {
 }
 
 /// Returns a plot for each pair of goals, or no plots if there are no candidates.
-pub fn plots(goals: &[Figure], candidates: &[Candidate]) -> Vec<Plot> {
+pub fn plots(goals: &[Statistic], candidates: &[Candidate]) -> Vec<Plot> {
     let pairs = (0..goals.len()).flat_map(|a| (a + 1..goals.len()).map(move |b| [a, b]));
     let pairs = pairs.filter(|_| !candidates.is_empty()).enumerate();
     pairs.map(|(nth, pair)| plot(nth, goals, pair, candidates)).collect()
 }
 
-fn plot(nth: usize, all: &[Figure], pair: [usize; 2], candidates: &[Candidate]) -> Plot {
+fn plot(nth: usize, all: &[Statistic], pair: [usize; 2], candidates: &[Candidate]) -> Plot {
     let goals = pair.map(|goal| all[goal]);
     let values = |candidate: &Candidate| pair.map(|goal| candidate.values[goal]);
     let [x, y] = pair.map(|goal| {
@@ -98,7 +98,7 @@ fn plot(nth: usize, all: &[Figure], pair: [usize; 2], candidates: &[Candidate]) 
 }
 
 /// Returns the corners of the Pareto front of `points`, from the best first goal to the worst.
-fn staircase(goals: [Figure; 2], mut points: Vec<[f64; 2]>) -> Vec<[f64; 2]> {
+fn staircase(goals: [Statistic; 2], mut points: Vec<[f64; 2]>) -> Vec<[f64; 2]> {
     let cost = |point: &[f64; 2], goal: usize| goals[goal].objective(point[goal]);
     points.retain(|point| point.iter().all(|value| value.is_finite()));
     points
@@ -119,8 +119,8 @@ mod tests {
     use super::*;
     use crate::plots::tests::assert_legible;
 
-    fn goals<const N: usize>(names: [&str; N]) -> [Figure; N] {
-        names.map(|name| Figure::parse(name).expect("the metric is valid"))
+    fn goals<const N: usize>(names: [&str; N]) -> [Statistic; N] {
+        names.map(|name| Statistic::parse(name).expect("the metric is valid"))
     }
 
     #[test]

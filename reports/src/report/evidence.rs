@@ -151,7 +151,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::{Figure, Report, ScenarioInfo};
+    use crate::{Report, ScenarioInfo, Statistic};
 
     /// Returns the note of `METRIC: count == 0` on a counter of zero, or `None` if it passes.
     fn failure(metric: &'static Metric, change: impl Fn(&mut Outcome)) -> Option<String> {
@@ -160,8 +160,8 @@ mod tests {
         change(&mut outcome);
         let report = Report::new(ScenarioInfo::default(), vec![outcome], &[]);
         let verdict = report.judge(metric.name, "count == 0").expect("the threshold is valid");
-        let figure = Figure::new(metric, Aggregate::Rate);
-        assert_eq!(figure.value(&report), verdict.passed.then_some(0.0));
+        let statistic = Statistic::new(metric, Aggregate::Rate);
+        assert_eq!(statistic.value(&report), verdict.passed.then_some(0.0));
         assert_eq!(verdict.found(), if verdict.passed { "0" } else { NO_DATA });
         (!verdict.passed).then_some(verdict.note)
     }

@@ -7,10 +7,10 @@
 mod build;
 pub mod dissemination;
 mod evidence;
-mod figure;
 mod number;
 mod problems;
 pub mod stages;
+mod statistic;
 mod view;
 
 use std::{collections::BTreeSet, iter::repeat_n};
@@ -30,10 +30,10 @@ use crate::{json, stats::Interval, units};
 pub(crate) use build::{MEDIAN, P99, depends_on_maximum};
 pub(crate) use evidence::excuses;
 pub use evidence::{Expectations, NO_DATA};
-pub use figure::Figure;
 pub use number::Number;
 pub(crate) use number::whole;
 pub(crate) use problems::FLAPPING_INPUTS;
+pub use statistic::Statistic;
 pub use view::{LocatedSample, MetricView};
 
 /// The schema that this crate writes and reads.
@@ -237,7 +237,7 @@ impl ThresholdVerdict {
 
     /// Returns the unit of the measured value and the limit.
     pub fn unit(&self) -> Unit {
-        self.threshold().map_or(Unit::Count, |t| Figure::from(&t).unit())
+        self.threshold().map_or(Unit::Count, |t| Statistic::from(&t).unit())
     }
 
     /// Returns the parsed threshold, or `None` if this version does not know its metric.

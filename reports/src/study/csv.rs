@@ -29,8 +29,8 @@ impl Study {
         for (i, point) in self.points.iter().enumerate() {
             let (settings, seeds) = (self.cells(i), point.report.runs.len());
             for (metric, summary) in &point.report.metrics {
-                let (kind, statistics) = statistics(summary);
-                for Statistic { name, value, interval: [low, high], unit } in statistics {
+                let (kind, summary_values) = summary_values(summary);
+                for SummaryValue { name, value, interval: [low, high], unit } in summary_values {
                     let [value, low, high] =
                         [value, low, high].map(|v| v.map(|v| v.to_string()).unwrap_or_default());
                     let _ = writeln!(
@@ -87,7 +87,7 @@ impl Study {
 }
 
 /// A statistic of a metric. A value of `None` is infinite or has no data.
-struct Statistic {
+struct SummaryValue {
     name: &'static str,
     value: Option<f64>,
     interval: Interval<f64>,
@@ -95,8 +95,8 @@ struct Statistic {
 }
 
 /// The kind of a metric, and its statistics.
-fn statistics(summary: &Summary) -> (&'static str, Vec<Statistic>) {
-    let one = |name, value, interval, unit: &str| Statistic {
+fn summary_values(summary: &Summary) -> (&'static str, Vec<SummaryValue>) {
+    let one = |name, value, interval, unit: &str| SummaryValue {
         name,
         value,
         interval,
@@ -109,7 +109,7 @@ fn statistics(summary: &Summary) -> (&'static str, Vec<Statistic>) {
                 let float = |v: Option<u64>| v.map(|v| v as f64);
                 one(name, float(value), interval.map(float), &t.unit)
             };
-            let statistics = vec![
+            let summary_values = vec![
                 exact("count", t.count as f64, "count"),
                 exact("missing", t.missing as f64, "count"),
                 time("min", t.min, [None, None]),
@@ -121,25 +121,25 @@ fn statistics(summary: &Summary) -> (&'static str, Vec<Statistic>) {
                 time("p999", t.p999, t.ci95.p999),
                 time("max", t.max, [None, None]),
             ];
-            ("trend", statistics)
+            ("trend", summary_values)
         }
         Summary::Counter(c) => {
             let hours = c.exposure_node_hours;
             let rate = (hours > 0.0).then_some(c.rate_per_node_hour);
-            let statistics = vec![
+            let summary_values = vec![
                 exact("count", c.count as f64, &c.unit),
                 exact("exposure", hours, "node-hours"),
                 one("rate", rate, c.rate_ci95, &format!("{}/node-hour", c.unit)),
             ];
-            ("counter", statistics)
+            ("counter", summary_values)
         }
         Summary::Gauge(g) => {
-            let statistics = vec![
+            let summary_values = vec![
                 exact("min", g.min, &g.unit),
                 one("mean", Some(g.mean), g.mean_ci95, &g.unit),
                 exact("max", g.max, &g.unit),
             ];
-            ("gauge", statistics)
+            ("gauge", summary_values)
         }
     }
 }

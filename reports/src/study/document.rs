@@ -24,10 +24,12 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
         origin: vec![("wavetank", version.to_owned())],
         file: "summary.csv",
     };
-    let scorecard = scorecard::blocks(screen::table(summary).0, &study.figures);
+    let scorecard = scorecard::blocks(screen::table(summary).0, &study.statistics);
     document.add(Visibility::NotInText, scorecard::TITLE, scorecard);
-    let figures = study.figures.iter().enumerate();
-    let best = figures.map(|(i, figure)| format!("{figure}: {}", summary.best_words(i))).collect();
+    let statistics = study.statistics.iter().enumerate();
+    let best = statistics
+        .map(|(i, statistic)| format!("{statistic}: {}", summary.best_words(i)))
+        .collect();
     let basis = Block::Text(format!("Best values {}.", summary.basis()));
     document.add(Visibility::Everywhere, "Best", vec![basis, Block::Notes(best)]);
     let tallies = summary.threshold_tallies();
@@ -59,24 +61,24 @@ pub(super) fn points(summary: &StudySummary<'_>, points: &[usize], full: bool) -
     let study = summary.study;
     let judged = study.points.iter().any(|p| p.passed.is_some());
     let mut head = summary.keys.clone();
-    head.extend((0..study.figures.len()).map(|f| {
-        let figure = &study.figures[f];
+    head.extend((0..study.statistics.len()).map(|f| {
+        let statistic = &study.statistics[f];
         if full {
-            format!(">{}\n{}", figure.metric.name, figure.aggregate)
+            format!(">{}\n{}", statistic.metric.name, statistic.aggregate)
         } else {
-            format!(">{}", scorecard::label(figure))
+            format!(">{}", scorecard::label(statistic))
         }
     }));
     head.extend(judged.then(|| if full { ">thresholds" } else { ">Thresholds" }.to_owned()));
     let rows = points.iter().map(|&i| {
         let point = &study.points[i];
         let mut row: Vec<Cell> = point.values.iter().map(|v| v.as_str().into()).collect();
-        row.extend((0..study.figures.len()).map(|f| {
+        row.extend((0..study.statistics.len()).map(|f| {
             let found = &summary.results[i][f];
-            let figure = &study.figures[f];
+            let statistic = &study.statistics[f];
             let cell = match found.value {
-                Some(value) if full => Cell::estimate(value, found.interval, figure.unit()),
-                value => Cell { value, ..scorecard::format(figure, value).into() },
+                Some(value) if full => Cell::estimate(value, found.interval, statistic.unit()),
+                value => Cell { value, ..scorecard::format(statistic, value).into() },
             };
             let cell = Cell { value: cell.value.map(|value| value.min(f64::MAX)), ..cell };
             match found.passed {

@@ -4,10 +4,10 @@ use serde::Serialize;
 
 use super::{
     SCHEMA, sentence,
-    summary::{PointFigure, StudySummary},
+    summary::{PointStatistic, StudySummary},
 };
 use crate::{
-    report::{self, Figure, Number, OrderedMap},
+    report::{self, Number, OrderedMap, Statistic},
     stats::Interval,
     units,
 };
@@ -20,12 +20,13 @@ pub(super) struct Root<'a> {
     /// The result in a sentence.
     summary: String,
     keys: &'a [String],
-    figures: OrderedMap<FigureInfo<'a>>,
+    #[serde(rename = "figures")]
+    statistics: OrderedMap<StatisticInfo<'a>>,
     points: Vec<Point<'a>>,
 }
 
 #[derive(Serialize)]
-struct FigureInfo<'a> {
+struct StatisticInfo<'a> {
     unit: &'static str,
     better: &'static str,
     help: &'a str,
@@ -42,13 +43,14 @@ struct Point<'a> {
     digest: &'a str,
     seeds: Vec<u64>,
     passed: Option<bool>,
-    figures: OrderedMap<FigureValue>,
+    #[serde(rename = "figures")]
+    statistics: OrderedMap<StatisticValue>,
     thresholds: Vec<Threshold<'a>>,
     metrics: &'a OrderedMap<report::Summary>,
 }
 
 #[derive(Serialize)]
-struct FigureValue {
+struct StatisticValue {
     /// `None` if it is infinite or there are no samples.
     value: Option<Number>,
     never: bool,
@@ -67,14 +69,14 @@ struct Threshold<'a> {
 
 pub(super) fn root<'a>(summary: &'a StudySummary<'a>) -> Root<'a> {
     let study = summary.study;
-    let info = |(i, figure): (usize, &'a Figure)| {
-        let info = FigureInfo {
-            unit: units::name(figure.unit()),
-            better: if figure.more_is_better() { "higher" } else { "lower" },
-            help: figure.metric.help,
+    let info = |(i, statistic): (usize, &'a Statistic)| {
+        let info = StatisticInfo {
+            unit: units::name(statistic.unit()),
+            better: if statistic.more_is_better() { "higher" } else { "lower" },
+            help: statistic.metric.help,
             best: &summary.best[i].points,
         };
-        (figure.to_string(), info)
+        (statistic.to_string(), info)
     };
     Root {
         schema: SCHEMA,
@@ -82,7 +84,7 @@ pub(super) fn root<'a>(summary: &'a StudySummary<'a>) -> Root<'a> {
         title: &study.title,
         summary: sentence::write(summary).1,
         keys: &study.keys,
-        figures: study.figures.iter().enumerate().map(info).collect(),
+        statistics: study.statistics.iter().enumerate().map(info).collect(),
         points: (0..study.points.len()).map(|i| point(summary, i)).collect(),
     }
 }
@@ -90,7 +92,7 @@ pub(super) fn root<'a>(summary: &'a StudySummary<'a>) -> Root<'a> {
 fn point<'a>(summary: &'a StudySummary<'a>, i: usize) -> Point<'a> {
     let study = summary.study;
     let point = &study.points[i];
-    let figures = study.figures.iter().zip(&summary.results[i]);
+    let statistics = study.statistics.iter().zip(&summary.results[i]);
     let thresholds = point.report.thresholds.iter().map(|v| Threshold {
         metric: &v.metric,
         expression: &v.expression,
@@ -105,15 +107,15 @@ fn point<'a>(summary: &'a StudySummary<'a>, i: usize) -> Point<'a> {
         digest: &point.report.digest,
         seeds: point.report.runs.iter().map(|r| r.seed).collect(),
         passed: point.passed,
-        figures: figures.map(|(f, v)| (f.to_string(), figure_value(v))).collect(),
+        statistics: statistics.map(|(f, v)| (f.to_string(), statistic_value(v))).collect(),
         thresholds: thresholds.collect(),
         metrics: &point.report.metrics,
     }
 }
 
-fn figure_value(found: &PointFigure) -> FigureValue {
+fn statistic_value(found: &PointStatistic) -> StatisticValue {
     let number = |value: Option<f64>| value.filter(|v| v.is_finite()).map(Number::from);
-    FigureValue {
+    StatisticValue {
         value: number(found.value),
         never: found.value.is_some_and(f64::is_infinite),
         ci95: found.interval.map(number),

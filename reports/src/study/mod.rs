@@ -23,7 +23,7 @@ use crate::{
     dissemination::Curves,
     format::{RenderOptions, json::pretty},
     plots::Plot,
-    report::{Figure, OrderedMap, Report},
+    report::{OrderedMap, Report, Statistic},
     stages::Stages,
     terminal::TextPage,
 };
@@ -39,7 +39,7 @@ pub struct Study {
     /// The varied keys, as written: `cluster.config.gossip_interval`.
     pub keys: Vec<String>,
     /// The metrics to tabulate and plot.
-    pub figures: Vec<Figure>,
+    pub statistics: Vec<Statistic>,
     /// The points, in the order of the cross product.
     pub points: Vec<StudyPoint>,
 }

@@ -23,7 +23,7 @@ use crate::{
         heat::{self, HeatCell, HeatMap},
         scale::Estimate,
     },
-    report::Figure,
+    report::Statistic,
     vocabulary,
 };
 
@@ -62,8 +62,8 @@ impl Study {
         let grid = Grid::new(&summary);
         let mut plots: Vec<Plot> = self.dissemination().iter().map(Curves::plot).collect();
         plots.extend(self.stages().map(|stages| stages.plot()));
-        for (f, figure) in self.figures.iter().enumerate() {
-            let name = words::file_name(figure);
+        for (f, statistic) in self.statistics.iter().enumerate() {
+            let name = words::file_name(statistic);
             if plots.iter().any(|p| p.name == name) {
                 continue;
             }
@@ -117,18 +117,18 @@ impl<'a> Grid<'a> {
         (!few || self.keys.len() == 1 || self.points.len() > MAX_ROWS).then_some(most)
     }
 
-    fn estimate(&self, value_indices: &[usize], figure: usize) -> Option<Estimate> {
-        let found = &self.summary.results[*self.points.get(value_indices)?][figure];
+    fn estimate(&self, value_indices: &[usize], statistic: usize) -> Option<Estimate> {
+        let found = &self.summary.results[*self.points.get(value_indices)?][statistic];
         Some(Estimate { value: found.value?, interval: found.interval })
     }
 
-    fn figure(&self, f: usize) -> &'a Figure {
-        &self.summary.study.figures[f]
+    fn statistic(&self, f: usize) -> &'a Statistic {
+        &self.summary.study.statistics[f]
     }
 
     /// Lines of a metric over the key `x`; both are given by index.
     fn bands(&self, f: usize, x: usize, name: String) -> Option<Plot> {
-        let figure = self.figure(f);
+        let statistic = self.statistic(f);
         let others: Vec<usize> = (0..self.keys.len()).filter(|k| *k != x).collect();
         let size = |k: &usize| self.keys[*k].values.len();
         // For the lines, pick the key with the most values that still fit, or else the key with the
@@ -168,15 +168,15 @@ impl<'a> Grid<'a> {
         let key = &self.keys[x];
         let bands = Bands {
             title: self.finding(f),
-            subtitle: words::meaning(figure),
+            subtitle: words::meaning(statistic),
             key_axis: KeyAxis {
                 title: key.name.clone(),
                 values: key.numbers.clone()?,
                 labels: key.values.clone(),
             },
-            unit: figure.unit(),
-            y: vocabulary::full_name(figure),
-            limits: self.summary.limits(figure),
+            unit: statistic.unit(),
+            y: vocabulary::full_name(statistic),
+            limits: self.summary.limits(statistic),
             panels,
         };
         let mut caption = String::from(match lines {
@@ -214,7 +214,7 @@ impl<'a> Grid<'a> {
         if sizes.iter().any(|n| *n < 3 || *n > MAX_HEAT_MAP_SIDE) {
             return None;
         }
-        let figure = self.figure(f);
+        let statistic = self.statistic(f);
         // The key with more values is the vertical axis, where there is more room.
         let a_up = sizes[0] > sizes[1];
         let (up, across) = if a_up { (a, b) } else { (b, a) };
@@ -228,23 +228,23 @@ impl<'a> Grid<'a> {
                 best: self.summary.marked_as_best(f).contains(&point),
             })
         };
-        let noun = words::noun(figure);
+        let noun = words::noun(statistic);
         let title = match self.summary.marked_as_best(f) {
             &[best] => {
                 let settings = &self.summary.study.points[best].values;
-                let value = words::value(self.summary.results[best][f].value, figure.unit());
+                let value = words::value(self.summary.results[best][f].value, statistic.unit());
                 let pairs =
                     self.keys.iter().map(|key| format!("{} {}", key.name, settings[key.index]));
                 format!("Best {noun}: {value} with {}", pairs.collect::<Vec<_>>().join(", "))
             }
             _ => self.finding(f),
         };
-        let limits = self.summary.limits(figure).into_iter();
+        let limits = self.summary.limits(statistic).into_iter();
         let limits: Vec<String> = limits.map(|(_, condition)| condition).collect();
         let heat = HeatMap {
             title,
-            subtitle: words::meaning(figure),
-            unit: figure.unit(),
+            subtitle: words::meaning(statistic),
+            unit: statistic.unit(),
             columns: (across.name.clone(), across.values.clone()),
             rows: (up.name.clone(), up.values.clone()),
             cells: (0..up.values.len())
@@ -263,14 +263,14 @@ impl<'a> Grid<'a> {
     /// Returns a sentence with the raw names of the metric and the keys.
     fn names_in_files(&self, f: usize) -> String {
         let keys = self.keys.iter().map(|key| self.summary.study.keys[key.index].as_str());
-        format!(" Data: {} by {}.", self.figure(f), keys.collect::<Vec<_>>().join(" and "))
+        format!(" Data: {} by {}.", self.statistic(f), keys.collect::<Vec<_>>().join(" and "))
     }
 
     /// Returns a title with the metric's range and the most influential key: `Failure detection:
     /// from 5.91s (nodes 8) to 12.6s (nodes 64)`.
     fn finding(&self, f: usize) -> String {
-        let (figure, study) = (self.figure(f), self.summary.study);
-        let what = capitalized(&words::noun(figure));
+        let (statistic, study) = (self.statistic(f), self.summary.study);
+        let what = capitalized(&words::noun(statistic));
         let found = self.points.values().filter_map(|&point| {
             let value = self.summary.results[point][f].value?;
             Some((value, point))
@@ -280,7 +280,7 @@ impl<'a> Grid<'a> {
         let (Some(least), Some(most)) = (found.first(), found.last()) else {
             return format!("{what}: no data");
         };
-        let value = |value: f64| words::value(Some(value), figure.unit());
+        let value = |value: f64| words::value(Some(value), statistic.unit());
         if least.0.total_cmp(&most.0).is_eq() {
             return format!("{what}: {} at every point", value(least.0));
         }
@@ -308,7 +308,7 @@ impl<'a> Grid<'a> {
         if self.points.len() < 2 {
             return None;
         }
-        let figure = self.figure(f);
+        let statistic = self.statistic(f);
         let study = self.summary.study;
         let rows: Vec<Row> = self
             .points
@@ -328,10 +328,10 @@ impl<'a> Grid<'a> {
         let names: Vec<&str> = self.keys.iter().map(|k| k.name.as_str()).collect();
         let plot = Dots {
             title: self.finding(f),
-            subtitle: format!("{} Rows: {}.", words::meaning(figure), names.join(" · ")),
-            unit: figure.unit(),
-            x: vocabulary::full_name(figure),
-            limits: self.summary.limits(figure),
+            subtitle: format!("{} Rows: {}.", words::meaning(statistic), names.join(" · ")),
+            unit: statistic.unit(),
+            x: vocabulary::full_name(statistic),
+            limits: self.summary.limits(statistic),
             base: None,
             rows,
         };

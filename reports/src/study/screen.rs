@@ -46,7 +46,7 @@ pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &R
         if more > 0 {
             page.line(&format!("  and {}", plural(more, "more point")));
         }
-        if let Some(note) = scorecard::not_measured(&study.figures) {
+        if let Some(note) = scorecard::not_measured(&study.statistics) {
             page.paragraph(2, style::FAINT, &note);
         }
     }
@@ -71,9 +71,9 @@ fn thresholds(page: &mut TextPage, summary: &StudySummary<'_>) {
 /// Returns the summary table, with one column per point, and the number of omitted points.
 pub(super) fn table(summary: &StudySummary<'_>) -> (Table, usize) {
     // A large sweep shows the points that the conclusion names, the best ones and the first ones.
-    let (all, figures) = (summary.study.points.len(), 0..summary.study.figures.len());
+    let (all, statistics) = (summary.study.points.len(), 0..summary.study.statistics.len());
     let named = sentence::widest_spread(summary).into_iter().flat_map(|spread| spread.points);
-    let best = figures.flat_map(|figure| summary.marked_as_best(figure).iter().copied());
+    let best = statistics.flat_map(|statistic| summary.marked_as_best(statistic).iter().copied());
     let mut shown: Vec<usize> = Vec::new();
     for point in named.chain(best).chain(0..all) {
         if shown.len() < MAX_POINTS && !shown.contains(&point) {

@@ -49,15 +49,15 @@ pub(super) struct Spread {
 /// there is only one point.
 pub(super) fn widest_spread(summary: &StudySummary<'_>) -> Option<Spread> {
     let study = summary.study;
-    let spreads = study.figures.iter().enumerate().filter_map(|(column, figure)| {
+    let spreads = study.statistics.iter().enumerate().filter_map(|(column, statistic)| {
         let cost =
-            |point: &usize| summary.results[*point][column].value.map(|v| figure.objective(v));
+            |point: &usize| summary.results[*point][column].value.map(|v| statistic.objective(v));
         let mut points: Vec<usize> =
             (0..study.points.len()).filter(|p| cost(p).is_some()).collect();
         points.sort_by(|a, b| cost(a).unwrap_or(0.0).total_cmp(&cost(b).unwrap_or(0.0)));
         let (&worst, others) = points.split_last()?;
         let change = |best| {
-            Change::new(*figure, [best, worst].map(|point: usize| &study.points[point].report))
+            Change::new(*statistic, [best, worst].map(|point: usize| &study.points[point].report))
         };
         // A point without data is better than one with a problem.
         let unaffected =
@@ -75,7 +75,7 @@ fn describe(summary: &StudySummary<'_>, Spread { column, points, change }: &Spre
         return "all points have the same results".to_owned();
     }
     let [best, worst] = [0, 1].map(|i| {
-        let value = scorecard::format(&change.figure, change.values[i]);
+        let value = scorecard::format(&change.statistic, change.values[i]);
         format!("{value} with {}", summary.settings(points[i]))
     });
     let [a, b] = points.map(|point| summary.results[point][*column].interval);
@@ -84,7 +84,7 @@ fn describe(summary: &StudySummary<'_>, Spread { column, points, change }: &Spre
     };
     let is_settled = is_below(a, b) || is_below(b, a) || change.factor().is_infinite();
     let doubt = if is_settled { "" } else { " (more seeds are needed to confirm this)" };
-    format!("{} varies most: {worst}, against {best}{doubt}", noun(&change.figure))
+    format!("{} varies most: {worst}, against {best}{doubt}", noun(&change.statistic))
 }
 
 /// Describes problems that can make a point look better than it is: a cluster that fell apart sends

@@ -8,14 +8,14 @@ use wavetank_sim_core::threshold::Threshold;
 use super::{Study, words};
 use crate::{
     keys,
-    report::{Figure, ThresholdVerdict},
+    report::{Statistic, ThresholdVerdict},
     stats::Interval,
     units::plural,
 };
 
 /// A metric at a point.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct PointFigure {
+pub(super) struct PointStatistic {
     /// Infinite if the measured event never happened, and `None` if there are no samples.
     pub value: Option<f64>,
     pub interval: Interval<f64>,
@@ -29,7 +29,7 @@ pub(super) struct StudySummary<'a> {
     /// Short names of the keys.
     pub keys: Vec<String>,
     /// The study's metrics, by point, then by metric.
-    pub results: Vec<Vec<PointFigure>>,
+    pub results: Vec<Vec<PointStatistic>>,
     /// The best points for each metric.
     pub best: Vec<Best>,
 }
@@ -57,24 +57,24 @@ pub(super) struct ThresholdTally<'a> {
 
 impl<'a> StudySummary<'a> {
     pub fn new(study: &'a Study) -> Self {
-        let results: Vec<Vec<PointFigure>> = study
+        let results: Vec<Vec<PointStatistic>> = study
             .points
             .iter()
             .map(|point| {
-                let value = |figure: &Figure| {
-                    let value = figure.value(&point.report);
-                    PointFigure {
+                let value = |statistic: &Statistic| {
+                    let value = statistic.value(&point.report);
+                    PointStatistic {
                         value,
-                        interval: value.map_or([None, None], |_| figure.interval(&point.report)),
-                        passed: thresholds_hold(figure, &point.report.thresholds),
+                        interval: value.map_or([None, None], |_| statistic.interval(&point.report)),
+                        passed: thresholds_hold(statistic, &point.report.thresholds),
                     }
                 };
-                study.figures.iter().map(value).collect()
+                study.statistics.iter().map(value).collect()
             })
             .collect();
         let mut summary =
             Self { study, keys: keys::short_names(&study.keys), results, best: Vec::new() };
-        summary.best = (0..study.figures.len()).map(|f| summary.find_best(f)).collect();
+        summary.best = (0..study.statistics.len()).map(|f| summary.find_best(f)).collect();
         summary
     }
 
@@ -87,12 +87,12 @@ impl<'a> StudySummary<'a> {
         if some.is_empty() { all.collect() } else { some }
     }
 
-    fn find_best(&self, figure: usize) -> Best {
-        let higher = self.study.figures[figure].more_is_better();
+    fn find_best(&self, statistic: usize) -> Best {
+        let higher = self.study.statistics[statistic].more_is_better();
         let eligible = self.eligible();
         let all: Vec<(usize, f64)> = eligible
             .iter()
-            .filter_map(|&i| Some((i, self.results[i][figure].value.filter(|v| v.is_finite())?)))
+            .filter_map(|&i| Some((i, self.results[i][statistic].value.filter(|v| v.is_finite())?)))
             .collect();
         let pick = |a: f64, b: f64| if higher { a.max(b) } else { a.min(b) };
         let Some(best) = all.iter().map(|p| p.1).reduce(pick) else { return Best::default() };
@@ -100,7 +100,7 @@ impl<'a> StudySummary<'a> {
         if points.len() == eligible.len() && points.len() > 1 {
             return Best { points: Vec::new(), all_equal: true, ..Best::default() };
         }
-        let [low, high] = self.results[points[0]][figure].interval;
+        let [low, high] = self.results[points[0]][statistic].interval;
         let within = |v: f64, bound: f64| if higher { v >= bound } else { v <= bound };
         let bound = if higher { low } else { high };
         let within_interval =
@@ -110,15 +110,15 @@ impl<'a> StudySummary<'a> {
 
     /// The points that are marked as the best for a metric; none if there is only one point, or if
     /// too many are equally good.
-    pub fn marked_as_best(&self, figure: usize) -> &[usize] {
+    pub fn marked_as_best(&self, statistic: usize) -> &[usize] {
         const MAX: usize = 6;
-        let best = &self.best[figure].points;
+        let best = &self.best[statistic].points;
         if self.study.points.len() == 1 || best.len() > MAX { &[] } else { best }
     }
 
     /// Whether any point has a mark.
     pub fn has_marks(&self) -> bool {
-        (0..self.best.len()).any(|figure| !self.marked_as_best(figure).is_empty())
+        (0..self.best.len()).any(|statistic| !self.marked_as_best(statistic).is_empty())
     }
 
     /// The settings of a point: `gossip_interval 200ms, nodes 64`.
@@ -131,9 +131,9 @@ impl<'a> StudySummary<'a> {
 
     /// Describes the best point for a metric: `4.2s at nodes 64; 2 other points are within its 95%
     /// CI`.
-    pub fn best_words(&self, figure: usize) -> String {
-        let best = &self.best[figure];
-        let unit = self.study.figures[figure].unit();
+    pub fn best_words(&self, statistic: usize) -> String {
+        let best = &self.best[statistic];
+        let unit = self.study.statistics[statistic].unit();
         let eligible = self.eligible();
         let everywhere = if eligible.len() == self.study.points.len() {
             "at every point"
@@ -141,7 +141,7 @@ impl<'a> StudySummary<'a> {
             "at every passing point"
         };
         let values: Vec<f64> =
-            eligible.iter().filter_map(|&i| self.results[i][figure].value).collect();
+            eligible.iter().filter_map(|&i| self.results[i][statistic].value).collect();
         if best.all_equal {
             return format!("{} {everywhere}", words::value(values.first().copied(), unit));
         }
@@ -152,7 +152,7 @@ impl<'a> StudySummary<'a> {
                 _ => "never".to_owned(),
             };
         };
-        let found = &self.results[first][figure];
+        let found = &self.results[first][statistic];
         let mut text = words::value(found.value, unit);
         if !self.keys.is_empty() {
             text.push_str(" at ");
@@ -229,28 +229,28 @@ impl<'a> StudySummary<'a> {
     }
 
     /// Returns the limit and expression of each threshold on a metric.
-    pub fn limits(&self, figure: &Figure) -> Vec<(f64, String)> {
+    pub fn limits(&self, statistic: &Statistic) -> Vec<(f64, String)> {
         let mut limits: Vec<(f64, String)> = Vec::new();
         for v in self.study.points.iter().flat_map(|p| &p.report.thresholds) {
             if limits.iter().any(|l| l.1 == v.expression) {
                 continue;
             }
-            limits.extend(threshold(figure, v).map(|t| (t.value, t.expression)));
+            limits.extend(threshold(statistic, v).map(|t| (t.value, t.expression)));
         }
         limits
     }
 }
 
 /// The threshold of a verdict, if it is on this metric.
-fn threshold(figure: &Figure, verdict: &ThresholdVerdict) -> Option<Threshold> {
-    verdict.threshold().filter(|threshold| Figure::from(threshold) == *figure)
+fn threshold(statistic: &Statistic, verdict: &ThresholdVerdict) -> Option<Threshold> {
+    verdict.threshold().filter(|threshold| Statistic::from(threshold) == *statistic)
 }
 
 /// Returns whether all thresholds on a metric pass, or `None` if there are none.
-fn thresholds_hold(figure: &Figure, verdicts: &[ThresholdVerdict]) -> Option<bool> {
+fn thresholds_hold(statistic: &Statistic, verdicts: &[ThresholdVerdict]) -> Option<bool> {
     verdicts
         .iter()
-        .filter(|v| threshold(figure, v).is_some())
+        .filter(|v| threshold(statistic, v).is_some())
         .map(|v| v.passed)
         .reduce(|a, b| a && b)
 }

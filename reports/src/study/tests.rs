@@ -5,7 +5,7 @@ use super::{Study, summary::StudySummary};
 use crate::{
     format::RenderOptions,
     plots::{self, Plot, tests::assert_legible},
-    report::{Figure, Report, RunMetric, ScenarioInfo},
+    report::{Report, RunMetric, ScenarioInfo, Statistic},
 };
 use synthetic::{studies, study};
 
@@ -190,10 +190,10 @@ fn a_point_that_fails_a_threshold_is_not_best_if_another_passes() {
     for (name, study) in studies() {
         let summary = StudySummary::new(&study);
         let passes = study.points.iter().any(|p| p.passed == Some(true));
-        for (best, figure) in summary.best.iter().zip(&study.figures) {
+        for (best, statistic) in summary.best.iter().zip(&study.statistics) {
             for &i in &best.points {
-                assert!(!passes || study.points[i].passed == Some(true), "{name}: {figure}");
-                assert!(figure.value(&study.points[i].report).is_some_and(f64::is_finite));
+                assert!(!passes || study.points[i].passed == Some(true), "{name}: {statistic}");
+                assert!(statistic.value(&study.points[i].report).is_some_and(f64::is_finite));
             }
         }
     }
@@ -202,7 +202,7 @@ fn a_point_that_fails_a_threshold_is_not_best_if_another_passes() {
 #[test]
 fn the_conclusion_covers_percentages() {
     let mut study = study("silences", &[("network.loss", &["0%", "9%"])], 20, &[]);
-    study.figures = vec![Figure::parse("silences.late:share").expect("the metric is valid")];
+    study.statistics = vec![Statistic::parse("silences.late:share").expect("the metric is valid")];
     for (late, point) in [200, 800].into_iter().zip(&mut study.points) {
         for run in &mut point.report.runs {
             let counts = [("silences.late", late + run.seed), ("silences", 1000)];
@@ -289,8 +289,10 @@ fn json_has_a_schema_and_distinguishes_never_from_no_data() {
     assert_eq!(json["schema"], super::SCHEMA);
     let last = &json["points"][6];
     assert_eq!(last["settings"]["preset"], "consul-wan");
-    let figure = &last["figures"]["detection.all:p(99)"];
-    assert!(figure["value"].is_null() && figure["never"] == true && figure["passed"] == false);
+    let statistic = &last["figures"]["detection.all:p(99)"];
+    assert!(
+        statistic["value"].is_null() && statistic["never"] == true && statistic["passed"] == false
+    );
     assert_eq!(json["figures"]["bandwidth.node:avg"]["best"], serde_json::json!([3]));
     assert_eq!(json["points"].as_array().map(Vec::len), Some(7));
 }
@@ -341,6 +343,6 @@ fn a_statistic_shows_only_the_limits_with_the_same_aggregation() {
         let runs = std::mem::take(&mut point.report.runs);
         point.report = Report::from_runs(ScenarioInfo::default(), runs, &thresholds);
     }
-    let limits = StudySummary::new(&study).limits(&study.figures[0]);
+    let limits = StudySummary::new(&study).limits(&study.statistics[0]);
     assert_eq!(limits, [(15e9, "p(99) < 15s".to_owned())]);
 }

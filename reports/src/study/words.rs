@@ -2,18 +2,18 @@
 
 use wavetank_sim_core::{outcome::Unit, threshold::Aggregate};
 
-use crate::{answers::sentence, report::Figure, units, vocabulary};
+use crate::{answers::sentence, report::Statistic, units, vocabulary};
 
 /// Returns the metric's name for a title, such as `false positives per node-hour`.
-pub(super) fn noun(figure: &Figure) -> String {
-    let noun = vocabulary::noun(figure);
-    if figure.aggregate == Aggregate::Rate { format!("{noun} per node-hour") } else { noun }
+pub(super) fn noun(statistic: &Statistic) -> String {
+    let noun = vocabulary::noun(statistic);
+    if statistic.aggregate == Aggregate::Rate { format!("{noun} per node-hour") } else { noun }
 }
 
 /// Returns the metric's description and whether higher or lower is better.
-pub(super) fn meaning(figure: &Figure) -> String {
-    let more = if figure.more_is_better() { "Higher" } else { "Lower" };
-    format!("{} {more} is better.", sentence(figure.metric.help))
+pub(super) fn meaning(statistic: &Statistic) -> String {
+    let more = if statistic.more_is_better() { "Higher" } else { "Lower" };
+    format!("{} {more} is better.", sentence(statistic.metric.help))
 }
 
 /// Formats a value: `never` if it is infinite, and `no data` if it is `None`.
@@ -25,6 +25,6 @@ pub(super) fn value(value: Option<f64>, unit: Unit) -> String {
 }
 
 /// The name of a metric's plot: `detection.all-p99`.
-pub(super) fn file_name(figure: &Figure) -> String {
-    figure.to_string().replace(':', "-").replace(['(', ')'], "")
+pub(super) fn file_name(statistic: &Statistic) -> String {
+    statistic.to_string().replace(':', "-").replace(['(', ')'], "")
 }

@@ -111,12 +111,12 @@ proptest! {
     fn a_sweep_names_the_widest_spread_in_its_table(
         reports in (1..10_usize).prop_flat_map(|seeds| vec(report(seeds), 2..7)),
     ) {
-        let figures = scorecard::figures(&reports.iter().collect::<Vec<_>>());
+        let statistics = scorecard::statistics(&reports.iter().collect::<Vec<_>>());
         let point = |(report, i): (&Report, u32)| {
             StudyPoint { values: vec![i.to_string()], report: report.clone(), passed: Some(true) }
         };
         let points = reports.iter().zip(0..).map(point).collect();
-        let study = Study { title: "random".to_owned(), keys: vec!["k".to_owned()], figures, points };
+        let study = Study { title: "random".to_owned(), keys: vec!["k".to_owned()], statistics, points };
         let text = study.text(&OPTIONS);
         let last = text.lines().last().expect("a conclusion");
         let rows = METRICS.map(|[_, label, noun]| (noun, row(&text, label, reports.len())));

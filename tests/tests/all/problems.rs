@@ -97,8 +97,8 @@ fn sweep(reports: [&Report; 2]) -> String {
         passed: None,
     };
     let points = reports.into_iter().zip(["a", "b"]).map(point).collect();
-    let figures = scorecard::figures(&reports);
-    let study = Study { title: String::new(), keys: vec!["k".to_owned()], figures, points };
+    let statistics = scorecard::statistics(&reports);
+    let study = Study { title: String::new(), keys: vec!["k".to_owned()], statistics, points };
     let text = study.text(&wavetank::RenderOptions { width: 400, ..Default::default() });
     text.lines().last().unwrap().to_owned()
 }
@@ -118,7 +118,7 @@ fn a_regression_in_any_problem_metric_is_reported() {
         let comparison = compare(&good, &bad);
         let mut rows = comparison.rows().into_iter();
         assert!(
-            rows.any(|row| row.change().figure.metric == metric && row.is_regression()),
+            rows.any(|row| row.change().statistic.metric == metric && row.is_regression()),
             "{metric:?}"
         );
         assert!(comparison.summary.contains(metric.noun), "{metric:?}: {}", comparison.summary);
@@ -151,8 +151,8 @@ fn a_problem_is_reported_if_only_one_side_has_its_metric() {
 fn problems_that_never_occurred_get_no_rows_of_their_own() {
     let good = report(&metrics::WAN_FALSE_POSITIVES, State::Good);
     for row in compare(&good, &good).rows() {
-        let figure = row.change().figure;
-        assert!(row.a != Some(0.0) || scorecard::position(&figure).is_some(), "{figure}");
+        let statistic = row.change().statistic;
+        assert!(row.a != Some(0.0) || scorecard::position(&statistic).is_some(), "{statistic}");
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
 
 use wavetank::{
     Error, Options, Scenario,
-    reports::{Figure, scorecard::Change},
+    reports::{Statistic, scorecard::Change},
     tune::{Choice, EndReason, Knob, Status, TuneRequest, TuneResult, tune},
 };
 
@@ -26,7 +26,7 @@ timeline:
 fn request(thresholds: &str, knobs: &[&str], goal: &str) -> TuneRequest {
     let base = Scenario::parse(&format!("{SMALL}thresholds: {{{thresholds}}}\n")).expect("valid");
     let knobs = knobs.iter().map(|knob| Knob::parse(knob).expect("a knob")).collect();
-    let goals = Figure::parse(goal).into_iter().collect();
+    let goals = Statistic::parse(goal).into_iter().collect();
     TuneRequest { goals, seeds: 4, budget: 200, ..TuneRequest::new(base, knobs) }
 }
 

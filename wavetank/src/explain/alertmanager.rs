@@ -54,7 +54,7 @@ const DUPLICATE: Kind = Kind {
     metric: &metrics::NOTIFICATIONS_DUPLICATES,
     name: "duplicate notification",
     thresholds: &[Topic::Duplicates],
-    figure: (None, Aggregate::Count),
+    statistic: (None, Aggregate::Count),
     remedies: &["peer_timeout*4", "push_pull_interval/6"],
     find: duplicates,
     routine: |_| None,
@@ -97,7 +97,7 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         metric: &metrics::SILENCES_T100,
         name: "slow silence",
-        figure: (None, Aggregate::Mean),
+        statistic: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(store::due(plan)),
         ..MISSED_SILENCE

@@ -56,7 +56,7 @@ const LOST: Kind = Kind {
     metric: &metrics::ENDPOINTS_LOST,
     name: "lost endpoint",
     thresholds: &[Topic::LostContainers],
-    figure: (None, Aggregate::Count),
+    statistic: (None, Aggregate::Count),
     remedies: &["suspicion_mult*4"],
     find: Kind::incidents,
     routine: |_| None,
@@ -78,7 +78,7 @@ const STALE: Kind = Kind {
     metric: &metrics::ENDPOINTS_STALE,
     name: "stale endpoint",
     thresholds: &[Topic::StaleContainers],
-    figure: (Some(&metrics::ENDPOINTS_STALE_TIME), Aggregate::Mean),
+    statistic: (Some(&metrics::ENDPOINTS_STALE_TIME), Aggregate::Mean),
     find: |kind, run| stale_endpoints(kind, run, false),
     routine: |plan| Some(store::due(plan)),
     explain: |run, problem, steps| stale(run, problem, steps).unwrap_or_else(Blame::unknown),
@@ -102,7 +102,7 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         metric: &metrics::ENDPOINTS_T100,
         name: "slow container",
-        figure: (None, Aggregate::Mean),
+        statistic: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: STALE.routine,
         ..MISSED

@@ -25,7 +25,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
     metric: &metrics::CONVERGENCE,
     name: "unconverged run",
     thresholds: &[Topic::Convergence, Topic::Joins],
-    figure: (None, Aggregate::Mean),
+    statistic: (None, Aggregate::Mean),
     remedies: &[],
     find: |kind, run| {
         let is_reported = run.troubles.iter().any(|incident| incident.until.is_none());

@@ -104,7 +104,7 @@ struct Kind {
     /// The topics whose failed thresholds make this kind rank first.
     thresholds: &'static [Topic],
     /// The metric by which remedies are evaluated, if it is not `metric`, and its aggregation.
-    figure: (Option<&'static Metric>, Aggregate),
+    statistic: (Option<&'static Metric>, Aggregate),
     /// Changes that may help with any cause, in the syntax of [`Cause::remedies`].
     remedies: &'static [&'static str],
     /// Lists the problems in a run, worst first.

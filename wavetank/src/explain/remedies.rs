@@ -3,8 +3,8 @@
 //! One rerun proves nothing: any change moves some packet, and with it all later random draws.
 
 use wavetank_reports::{
-    Figure, Report,
-    compare::{CompareOptions, Comparison, FigureComparison, Verdict},
+    Report, Statistic,
+    compare::{CompareOptions, Comparison, StatisticComparison, Verdict},
     scorecard,
 };
 use wavetank_scenarios::{CheckedScenario, full_path, parse_duration, write_duration};
@@ -115,7 +115,7 @@ pub fn test_remedies(
         }
     }
     let kind = Kind::of(problem);
-    let figure = Figure::new(kind.figure.0.unwrap_or(kind.metric), kind.figure.1);
+    let statistic = Statistic::new(kind.statistic.0.unwrap_or(kind.metric), kind.statistic.1);
     // With the fewest seeds, the tests may use two cores' worth of the budget.
     let most = seeds.map_or(2 * EFFECTS / (effects.max(1) * SEEDS.0), |_| u64::MAX);
     sides.truncate(most.clamp(1, sides.len() as u64) as usize);
@@ -124,25 +124,33 @@ pub fn test_remedies(
     let count = seeds.map_or_else(|| affordable.clamp(SEEDS.0, SEEDS.1), u64::from);
     let seeds: Vec<u64> = (1..=count).map(|nth| problem.seed.wrapping_add(nth)).collect();
     let span = [1, count].map(|nth| problem.seed.wrapping_add(nth));
-    let mut remedies =
-        Remedies { seeds: span, label: scorecard::label(&figure), untested, ..Remedies::default() };
+    let mut remedies = Remedies {
+        seeds: span,
+        label: scorecard::label(&statistic),
+        untested,
+        ..Remedies::default()
+    };
     if tested.is_empty() {
         return Ok(remedies);
     }
     let sides: Vec<_> = sides.iter().map(|side| (side, seeds.as_slice())).collect();
     let reports = compare::run(&sides, options)?;
-    remedies.not_measured = scorecard::not_measured(&scorecard::figures(&[&reports[0]]));
+    remedies.not_measured = scorecard::not_measured(&scorecard::statistics(&[&reports[0]]));
     let mut ranked = Vec::new();
     for (overrides, report) in tested.into_iter().zip(&reports[1..]) {
-        let compare = |figures| {
-            Comparison::new(&reports[0], report, CompareOptions { figures, ..Default::default() })
-                .figures
+        let compare = |statistics| {
+            Comparison::new(
+                &reports[0],
+                report,
+                CompareOptions { statistics, ..Default::default() },
+            )
+            .statistics
         };
-        let change = scorecard::Change::new(figure, [&reports[0], report]);
+        let change = scorecard::Change::new(statistic, [&reports[0], report]);
         // Removing the messages is no remedy for their delay.
         let is_period =
-            figure.metric.kind == MetricKind::Trend && !figure.metric.name.contains(".t100");
-        let (verdict, missing) = match (compare(vec![figure]).first(), change.values) {
+            statistic.metric.kind == MetricKind::Trend && !statistic.metric.name.contains(".t100");
+        let (verdict, missing) = match (compare(vec![statistic]).first(), change.values) {
             (Some(row), _) => (row.verdict, row.missing),
             // Nothing is left to measure, such as a period without a leader.
             (None, [Some(_), None]) if is_period => (Verdict::Better, None),
@@ -151,7 +159,7 @@ pub fn test_remedies(
         // A change that only moves deadlines past the end of the run has not helped.
         let [pending_before, pending_after] = [&reports[0], report].map(pending);
         let postponed = pending_after.saturating_sub(pending_before);
-        let is_postponed = figure.metric.counts_missed_messages()
+        let is_postponed = statistic.metric.counts_missed_messages()
             && change.events.is_some_and(|[before, after]| after + 2 * postponed >= before);
         let verdict =
             if verdict == Verdict::Better && is_postponed { Verdict::None } else { verdict };
@@ -159,17 +167,17 @@ pub fn test_remedies(
             [0, 1].map(|side| match (missing.map(|all| all[side]), change.values[side]) {
                 (Some([never, all]), _) if never > 0 => format!("never in {never} of {all}"),
                 (_, None) => "none".to_owned(),
-                (_, value) => scorecard::format(&figure, value),
+                (_, value) => scorecard::format(&statistic, value),
             });
         let relative = Some(change.relative()).filter(|text| !text.is_empty());
         let relative = relative.map(|text| format!(" ({text})")).unwrap_or_default();
-        let mut costs = compare(scorecard::figures(&[&reports[0], report]));
+        let mut costs = compare(scorecard::statistics(&[&reports[0], report]));
         costs.retain(|row| row.is_regression() && row.change().is_trade_off());
-        let mut costs: Vec<_> = costs.iter().map(FigureComparison::change).collect();
+        let mut costs: Vec<_> = costs.iter().map(StatisticComparison::change).collect();
         costs.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
         let remedy = Remedy {
             settings: overrides.clone(),
-            figure: figure.to_string(),
+            statistic: statistic.to_string(),
             values: change.values.map(|value| value.filter(|value| value.is_finite())),
             effect: format!("{before} → {after}{relative}"),
             verdict,

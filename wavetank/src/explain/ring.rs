@@ -55,7 +55,7 @@ const UNHEALTHY: Kind = Kind {
     metric: &metrics::RING_UNHEALTHY,
     name: "falsely unhealthy instance",
     thresholds: &[Topic::UnhealthyInstances],
-    figure: (None, Aggregate::Count),
+    statistic: (None, Aggregate::Count),
     remedies: &["heartbeat_timeout*4"],
     find: Kind::incidents,
     routine: |_| None,
@@ -96,7 +96,7 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         metric: &metrics::RING_T100,
         name: "slow ring change",
-        figure: (None, Aggregate::Mean),
+        statistic: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(store::due(plan)),
         ..MISSED

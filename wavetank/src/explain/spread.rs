@@ -48,7 +48,7 @@ pub(super) const fn missed(
         metric,
         name,
         thresholds,
-        figure: (None, Aggregate::Count),
+        statistic: (None, Aggregate::Count),
         remedies,
         find: Kind::incidents,
         routine: |_| None,
@@ -62,7 +62,7 @@ pub(super) const fn slow(
     thresholds: &'static [Topic],
 ) -> Kind {
     Kind {
-        figure: (None, Aggregate::Mean),
+        statistic: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(due(plan)),
         ..missed(metric, name, thresholds)

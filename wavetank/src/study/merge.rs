@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use wavetank_reports::{Figure, answers::next_steps::quote, report::Run};
+use wavetank_reports::{Statistic, answers::next_steps::quote, report::Run};
 
 use super::{
     Knob, Point, Shard, Store, Sweep, SweepFolder, SweepRuns, VERSION,
@@ -118,12 +118,12 @@ impl Sweep {
             points.push(Point { index, folder, settings, checked });
         }
         let knob = |(path, values): (&String, &Vec<String>)| Knob::new(path, values);
-        let figures: Result<Vec<Figure>, String> =
-            manifest.figures.iter().map(|text| Figure::parse(text)).collect();
+        let statistics: Result<Vec<Statistic>, String> =
+            manifest.statistics.iter().map(|text| Statistic::parse(text)).collect();
         let sweep = Self {
             knobs: manifest.keys.iter().map(knob).collect(),
             points,
-            figures: figures.map_err(Error::Usage)?,
+            statistics: statistics.map_err(Error::Usage)?,
             base: manifest.scenario.clone(),
         };
         if sweep.points.is_empty() || sweep.manifest() != *manifest {

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use wavetank_reports::{
-    Figure, Report,
+    Report, Statistic,
     report::{OrderedMap, Run},
     scorecard,
     study::{Study, StudyPoint},
@@ -30,7 +30,7 @@ pub struct Sweep {
     pub points: Vec<Point>,
     /// The metrics to show in tables. The scorecard is always shown, and so are the metrics of
     /// thresholds if this is empty.
-    pub figures: Vec<Figure>,
+    pub statistics: Vec<Statistic>,
     pub(super) base: BaseScenario,
 }
 
@@ -45,7 +45,8 @@ pub(super) struct Manifest {
     pub scenario: BaseScenario,
     pub keys: OrderedMap<Vec<String>>,
     pub seeds: Seeds,
-    pub figures: Vec<String>,
+    #[serde(rename = "figures")]
+    pub statistics: Vec<String>,
     pub points: Vec<PointFolder>,
 }
 
@@ -111,13 +112,13 @@ impl Sweep {
             |checked| (checked.resolved(), Some(checked.hash)),
         );
         let base = BaseScenario { name: points[0].checked.plan.name.clone(), hash, text };
-        Ok(Self { knobs: knobs.to_vec(), points, figures: Vec::new(), base })
+        Ok(Self { knobs: knobs.to_vec(), points, statistics: Vec::new(), base })
     }
 
     /// Sets the metrics to show in tables and plots.
     #[must_use]
-    pub fn with_figures(self, figures: Vec<Figure>) -> Self {
-        Self { figures, ..self }
+    pub fn with_statistics(self, statistics: Vec<Statistic>) -> Self {
+        Self { statistics, ..self }
     }
 
     /// Returns the first seed and the number of seeds per point.
@@ -166,7 +167,7 @@ impl Sweep {
             scenario: self.base.clone(),
             keys,
             seeds: Seeds { first, count },
-            figures: self.figures.iter().map(Figure::to_string).collect(),
+            statistics: self.statistics.iter().map(Statistic::to_string).collect(),
             points: self.points.iter().map(point_folder).collect(),
         };
         manifest.plan_hash = manifest.hash();
@@ -211,7 +212,7 @@ impl Sweep {
             let of_point: Vec<Run> = runs.by_ref().take(seeds).flatten().collect();
             reports.push(super::report(&point.checked, of_point));
         }
-        let figures = self.shown_figures(&reports);
+        let statistics = self.shown_statistics(&reports);
         let points = self.points.iter().zip(reports).map(|(point, report)| StudyPoint {
             values: point.settings.iter().map(|(_, value)| value.clone()).collect(),
             passed: (!report.thresholds.is_empty()).then(|| report.passed()),
@@ -219,7 +220,7 @@ impl Sweep {
         });
         let keys = self.knobs.iter().map(|v| v.path.clone()).collect();
         let title = self.base.name.clone();
-        Study { title, keys, figures, points: points.collect() }
+        Study { title, keys, statistics, points: points.collect() }
     }
 
     /// Aggregates the runs of an interrupted sweep. To keep points comparable, uses only the seeds
@@ -239,17 +240,20 @@ impl Sweep {
     }
 
     /// Returns the scorecard, followed by the requested metrics or else those of the thresholds.
-    fn shown_figures(&self, reports: &[Report]) -> Vec<Figure> {
-        let mut figures = scorecard::figures(&reports.iter().collect::<Vec<_>>());
-        let thresholds = self.points.iter().flat_map(|p| &p.checked.thresholds).map(Figure::from);
-        let is_measured = |figure: &Figure| reports.iter().any(|r| figure.value(r).is_some());
-        let thresholds = thresholds.filter(|figure| self.figures.is_empty() && is_measured(figure));
-        for figure in self.figures.iter().copied().chain(thresholds) {
-            if !figures.contains(&figure) {
-                figures.push(figure);
+    fn shown_statistics(&self, reports: &[Report]) -> Vec<Statistic> {
+        let mut statistics = scorecard::statistics(&reports.iter().collect::<Vec<_>>());
+        let thresholds =
+            self.points.iter().flat_map(|p| &p.checked.thresholds).map(Statistic::from);
+        let is_measured =
+            |statistic: &Statistic| reports.iter().any(|r| statistic.value(r).is_some());
+        let thresholds =
+            thresholds.filter(|statistic| self.statistics.is_empty() && is_measured(statistic));
+        for statistic in self.statistics.iter().copied().chain(thresholds) {
+            if !statistics.contains(&statistic) {
+                statistics.push(statistic);
             }
         }
-        figures
+        statistics
     }
 }
 
@@ -314,8 +318,8 @@ mod tests {
         let text = "version: 1\nname: t\nduration: 20s\ncluster: {nodes: 4}\n\
                     timeline: [{at: 5s, for: 2s, partition: {groups: [node-1, rest]}}]\n";
         let study = Scenario::raw("t", text).sweep(&[Knob::new("nodes", [4, 5])]).expect("a study");
-        let figures: Vec<String> = study.figures.iter().map(Figure::to_string).collect();
-        assert!(figures.contains(&"heal:p(99)".to_owned()), "{figures:?}");
+        let statistics: Vec<String> = study.statistics.iter().map(Statistic::to_string).collect();
+        assert!(statistics.contains(&"heal:p(99)".to_owned()), "{statistics:?}");
     }
 
     #[test]

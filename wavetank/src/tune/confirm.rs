@@ -104,7 +104,7 @@ impl Search<'_> {
     pub fn is_gain_significant(&mut self, trial: usize) -> bool {
         let seeds = self.scorecard_seeds();
         let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, Seeds::Fresh, seeds));
-        let options = CompareOptions { figures: vec![self.goal], ..CompareOptions::default() };
+        let options = CompareOptions { statistics: vec![self.goal], ..CompareOptions::default() };
         Comparison::new(&a, &b, options).count(Verdict::Better) > 0
     }
 }

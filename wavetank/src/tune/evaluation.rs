@@ -1,7 +1,7 @@
 //! Evaluates the thresholds on a set of runs.
 
 use wavetank_reports::{
-    Figure, Report, ScenarioInfo,
+    Report, ScenarioInfo, Statistic,
     report::{Number, ThresholdVerdict},
     stats::poisson,
 };
@@ -48,8 +48,8 @@ pub struct EventRate {
 
 impl ThresholdResult {
     /// Returns the threshold's metric and aggregation.
-    pub fn figure(&self) -> Figure {
-        Figure::from(&self.threshold)
+    pub fn statistic(&self) -> Statistic {
+        Statistic::from(&self.threshold)
     }
 
     /// Returns whether the threshold passed and more runs could still settle it. A count is never

@@ -17,7 +17,7 @@ mod trials;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use wavetank_reports::{Figure, Report, scorecard::Change};
+use wavetank_reports::{Report, Statistic, scorecard::Change};
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::metrics::{self, Metric};
 
@@ -90,7 +90,7 @@ pub struct TuneRequest {
     pub knobs: Vec<Knob>,
     /// The metrics to optimize, with one option for each. If this is empty, the search looks for a
     /// faster, a cheaper and a more tolerant option.
-    pub goals: Vec<Figure>,
+    pub goals: Vec<Statistic>,
     /// Number of seeds on which candidates are compared.
     pub seeds: usize,
     /// Maximum number of search runs. Confirming a candidate may take as many again.
@@ -149,7 +149,7 @@ pub struct Choice {
     /// The column heading, such as `current` or `faster`.
     pub name: String,
     /// The metric that these settings optimize, or `None` for the current settings.
-    pub goal: Option<Figure>,
+    pub goal: Option<Statistic>,
     /// The keys and values that differ from the current settings.
     pub changes: Vec<(String, String)>,
     /// The scorecard's runs. All choices have the same seeds, which are fresh unless the search was
@@ -202,7 +202,7 @@ pub enum EndReason {
 #[derive(Debug)]
 pub struct TuneResult {
     /// The goals that were searched.
-    pub goals: Vec<Figure>,
+    pub goals: Vec<Statistic>,
     /// The current settings.
     pub current: Choice,
     /// Up to one option per goal. An option improves its goal by at least [`MIN_GAIN`], unless the
@@ -293,7 +293,7 @@ pub fn tune(
         "recommended".clone_into(&mut first.name);
         options.truncate(1);
     }
-    let goals: Vec<Figure> = goals.iter().map(|(_, goal)| *goal).collect();
+    let goals: Vec<Statistic> = goals.iter().map(|(_, goal)| *goal).collect();
     Ok(Some(TuneResult {
         options,
         current,
@@ -336,7 +336,7 @@ fn validate(request: &TuneRequest) -> Result<(), Error> {
 
 /// Returns the name and metric of each option. Fails if a threshold or goal has no data in the
 /// report of the current settings.
-fn goals(request: &TuneRequest, current: &Report) -> Result<Vec<(String, Figure)>, Error> {
+fn goals(request: &TuneRequest, current: &Report) -> Result<Vec<(String, Statistic)>, Error> {
     for verdict in &current.thresholds {
         if let Some(why) = current.metric(&verdict.metric).why_no_data() {
             let (metric, expression) = (&verdict.metric, &verdict.expression);
@@ -353,9 +353,10 @@ fn goals(request: &TuneRequest, current: &Report) -> Result<Vec<(String, Figure)
     Ok(match request.goals[..] {
         [] => {
             let standard = STANDARD_GOALS.iter().filter_map(|(name, metrics)| {
-                let mut figures = metrics.iter().copied().map(Figure::default_for);
-                let figure = figures.find(|figure| figure.value(current) > Some(0.0))?;
-                Some(((*name).to_owned(), figure))
+                let mut statistics = metrics.iter().copied().map(Statistic::default_for);
+                let statistic =
+                    statistics.find(|statistic| statistic.value(current) > Some(0.0))?;
+                Some(((*name).to_owned(), statistic))
             });
             standard.collect()
         }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use wavetank_reports::{
-    Figure,
+    Statistic,
     report::ThresholdVerdict,
     scorecard::{self, Change},
 };
@@ -58,7 +58,7 @@ pub(super) struct Search<'a> {
     /// The verdict of the fresh seeds for each trial that has one.
     pub statuses: BTreeMap<usize, Status>,
     /// The metric that is being optimized.
-    pub goal: Figure,
+    pub goal: Statistic,
     /// The headroom that candidates need, by threshold. It grows when a confirmation fails.
     margins: BTreeMap<usize, f64>,
     /// The values of `retransmit_mult` that left too many stragglers on the fresh seeds.
@@ -92,7 +92,7 @@ impl<'a> Search<'a> {
             ended: EndReason::Exhausted,
             rejected: Vec::new(),
             statuses: BTreeMap::new(),
-            goal: Figure::default_for(&metrics::BANDWIDTH_NODE),
+            goal: Statistic::default_for(&metrics::BANDWIDTH_NODE),
             margins: BTreeMap::new(),
             too_low: Vec::new(),
             percentiles: BTreeMap::new(),
@@ -106,7 +106,7 @@ impl<'a> Search<'a> {
     }
 
     /// Starts the search for option number `index` of `count`.
-    pub fn begin(&mut self, name: &str, goal: Figure, index: usize, count: usize) {
+    pub fn begin(&mut self, name: &str, goal: Statistic, index: usize, count: usize) {
         (self.goal, self.stage) = (goal, (name.to_owned(), index, count));
         (self.center, self.seeds) = (CURRENT, self.trials.request.seeds);
     }
@@ -375,8 +375,10 @@ impl<'a> Search<'a> {
             let lacking = result.margin().map_or(0.0, |margin| (wanted - margin).clamp(0.0, 1.0));
             violation += 0.1 * lacking + if result.passed { 0.0 } else { 0.1 };
             if let Some(&percentile) = self.percentiles.get(&i) {
-                let tail =
-                    Figure { aggregate: Aggregate::Percentile(percentile), ..result.figure() };
+                let tail = Statistic {
+                    aggregate: Aggregate::Percentile(percentile),
+                    ..result.statistic()
+                };
                 let value = tail.value(&self.trials.report(trial, Seeds::Search, seeds));
                 violation += if value > Some(result.threshold.value) { 0.05 } else { 0.0 };
             }
@@ -393,7 +395,8 @@ impl<'a> Search<'a> {
         if self.goal.aggregate == Aggregate::Median {
             // Removing frequent stragglers is worth a change, even if the median stays the same.
             let aggregate = Aggregate::Percentile(Percent::thousandths(90_000));
-            let tail = self.change(Figure { aggregate, ..self.goal }, trial, Seeds::Search, seeds);
+            let tail =
+                self.change(Statistic { aggregate, ..self.goal }, trial, Seeds::Search, seeds);
             cost += TAIL_WEIGHT * (log(TAIL_GAIN * tail.factor()) - gain).min(0.0);
         }
         if self.statuses.get(&trial).is_some_and(|status| *status != Status::Confirmed)
@@ -408,9 +411,15 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the change of a metric from the current settings to a trial's.
-    pub fn change(&mut self, figure: Figure, trial: usize, seeds: Seeds, count: usize) -> Change {
+    pub fn change(
+        &mut self,
+        statistic: Statistic,
+        trial: usize,
+        seeds: Seeds,
+        count: usize,
+    ) -> Change {
         let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, seeds, count));
-        Change::new(figure, [&a, &b])
+        Change::new(statistic, [&a, &b])
     }
 
     /// Returns the changes of the guarded metrics, largest regression first.
@@ -422,29 +431,29 @@ impl<'a> Search<'a> {
             Aggregate::Max => Percent::thousandths(100_000),
             _ => Percent::thousandths(50_000),
         };
-        let is_guarded = |figure: &Figure| {
+        let is_guarded = |statistic: &Statistic| {
             let limits = a.thresholds.iter().filter_map(ThresholdVerdict::threshold);
-            let mut limits = limits.filter(|limit| limit.metric == figure.metric);
-            *figure != self.goal && limits.all(|l| rank(l.aggregate) < rank(figure.aggregate))
+            let mut limits = limits.filter(|limit| limit.metric == statistic.metric);
+            *statistic != self.goal && limits.all(|l| rank(l.aggregate) < rank(statistic.aggregate))
         };
         // A p99 jumps once 1% of the updates wait for a push/pull sync. The fresh seeds must also
         // pass at p99.5, so that a rate just above 1% cannot slip through by chance. That rate depends
         // on `retransmit_mult`. For other changes, one straggler would reject a good candidate.
         let is_risky = self.retransmit_mult(trial).is_some();
-        let with_margin = |figure: Figure| {
+        let with_margin = |statistic: Statistic| {
             let is_tail = seeds == Seeds::Fresh
                 && is_risky
-                && rank(figure.aggregate) == Percent::thousandths(99_000);
+                && rank(statistic.aggregate) == Percent::thousandths(99_000);
             let aggregate = Aggregate::Percentile(Percent::thousandths(99_500));
-            [Some(figure), is_tail.then_some(Figure { aggregate, ..figure })]
+            [Some(statistic), is_tail.then_some(Statistic { aggregate, ..statistic })]
         };
         // Only the main rows must keep their data. The others may vanish along with their problem.
-        let mut problems = scorecard::figures(&[&a, &b]);
+        let mut problems = scorecard::statistics(&[&a, &b]);
         problems.retain(|f| scorecard::position(f).is_none() && f.value(&b).is_some());
-        let figures =
+        let statistics =
             scorecard::all().chain(problems).filter(is_guarded).flat_map(with_margin).flatten();
         let mut changes: Vec<Change> =
-            figures.map(|figure| Change::new(figure, [&a, &b])).collect();
+            statistics.map(|statistic| Change::new(statistic, [&a, &b])).collect();
         changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
         changes
     }
@@ -482,7 +491,8 @@ impl<'a> Search<'a> {
         let common = fresh.seeds.min(self.trials.all[CURRENT].runs[1].len());
         let broken = self.broken_guard(trial, Seeds::Fresh, common);
         // The search seeds are too few to show stragglers, so rule out the value instead.
-        let is_tail = |change: &Change| matches!(change.figure.aggregate, Aggregate::Percentile(_));
+        let is_tail =
+            |change: &Change| matches!(change.statistic.aggregate, Aggregate::Percentile(_));
         if let Some(value) = broken.filter(is_tail).and_then(|_| self.retransmit_mult(trial)) {
             self.too_low.push(value.clone());
             self.center = CURRENT;
@@ -571,7 +581,7 @@ impl<'a> Search<'a> {
         &mut self,
         trial: usize,
         name: &str,
-        goal: Option<Figure>,
+        goal: Option<Statistic>,
         (seeds, count): (Seeds, usize),
     ) -> Choice {
         let mut evaluation = self.trials.evaluate(trial, seeds, usize::MAX);
@@ -596,7 +606,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the trials that ran with all search seeds.
-    pub fn candidates(&mut self, goals: &[Figure]) -> Vec<Candidate> {
+    pub fn candidates(&mut self, goals: &[Statistic]) -> Vec<Candidate> {
         let (seeds, mut all) = (self.trials.request.seeds, Vec::new());
         for trial in 0..self.trials.all.len() {
             if self.trials.all[trial].runs[0].len() < seeds {

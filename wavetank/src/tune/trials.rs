@@ -108,8 +108,8 @@ impl<'a> Trials<'a> {
             )
         };
         let positions: Vec<usize> = knobs.iter_mut().map(include).collect();
-        let figures = scorecard::inputs().chain(request.goals.iter().map(|goal| goal.metric));
-        let needed = figures.chain(checked.thresholds.iter().map(|threshold| threshold.metric));
+        let statistics = scorecard::inputs().chain(request.goals.iter().map(|goal| goal.metric));
+        let needed = statistics.chain(checked.thresholds.iter().map(|threshold| threshold.metric));
         let with_parts = |metric: &'static Metric| {
             metric.whole().into_iter().flatten().map(|part| part.name).chain([metric.name])
         };

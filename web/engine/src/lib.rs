@@ -228,8 +228,10 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
     let earlier = before.map(|before| pooled(&before.scenario, &before.runs)).transpose()?;
     let earlier = before.zip(earlier.as_ref()).map(|(before, (r, _))| (before.name.as_str(), &**r));
     let columns: Vec<(&str, &Report)> = earlier.into_iter().chain([(name, &*report)]).collect();
-    let figures = scorecard::figures(&columns.iter().map(|column| column.1).collect::<Vec<_>>());
-    let notes = [scorecard::LEGEND.to_owned()].into_iter().chain(scorecard::not_measured(&figures));
+    let statistics =
+        scorecard::statistics(&columns.iter().map(|column| column.1).collect::<Vec<_>>());
+    let notes =
+        [scorecard::LEGEND.to_owned()].into_iter().chain(scorecard::not_measured(&statistics));
     let answers = answers::all(&report);
     let answers = answers.iter().map(|answer| {
         let sentences = answer.sentences.iter().map(|s| answers::sentence(s));
@@ -243,7 +245,7 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
     Ok(json!({
         "headline": headline::choose(&report, &PlanFacts::from_plan(&checked.plan)),
         "problems": problems::list(&explain::problems(&checked.plan, &report)),
-        "scorecard": scorecard::table(&figures, &columns),
+        "scorecard": scorecard::table(&statistics, &columns),
         "notes": notes.collect::<Vec<_>>(),
         "dissemination": Curves::new(columns.iter().map(|&(name, r)| (name.to_owned(), r))),
         "stages": Stages::new(columns.iter().map(|&(name, r)| (name.to_owned(), r))),

@@ -10,7 +10,7 @@ use std::{
 };
 
 use wavetank::{
-    reports::{Figure, study::Study, units::plural},
+    reports::{Statistic, study::Study, units::plural},
     study::{Knob, Shard, Sweep, SweepFolder},
 };
 
@@ -60,8 +60,8 @@ pub struct Args {
     vary: Vec<Knob>,
     /// Metric to show in addition to the scorecard, such as detection.all:p99 (repeatable)
     /// [default: the metrics of the thresholds]
-    #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Figure::parse)]
-    figure: Vec<Figure>,
+    #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Statistic::parse)]
+    statistics: Vec<Statistic>,
     #[command(flatten)]
     source: Source,
     /// Write results to this directory, reusing any runs already in it
@@ -213,7 +213,7 @@ fn sweep(args: &Args, screen: &Screen) -> Result<Sweep, Failure> {
     let points = args.vary.iter().try_fold(1_u64, |n, v| n.checked_mul(v.values.len() as u64));
     let seeds = base.check().map_or(1, |c| u64::from(c.plan.seeds));
     check_run_count(points.and_then(|points| points.checked_mul(seeds)), args.max_runs)?;
-    let sweep = Sweep::new(&base, &args.vary)?.with_figures(args.figure.clone());
+    let sweep = Sweep::new(&base, &args.vary)?.with_statistics(args.statistics.clone());
     // Count again, because the scenario may be valid only with the `--vary` values.
     check_run_count(Some(sweep.run_count() as u64), args.max_runs)?;
     screen.problems(&warnings::collect_warnings(&sweep.points));

@@ -6,7 +6,7 @@ use wavetank::{
     config_files::Exported,
     output_folder::{OutputFolder, WrittenFiles},
     reports::{
-        Figure, Report,
+        Report, Statistic,
         dissemination::Curves,
         document::{Block, Cell, Document, Table, Visibility},
         plots::{
@@ -46,23 +46,23 @@ impl Answer<'_> {
     }
 
     /// Returns the scorecard's metrics, followed by any other goals.
-    fn figures(&self) -> Vec<Figure> {
+    fn statistics(&self) -> Vec<Statistic> {
         let reports: Vec<&Report> = self.choices().iter().map(|choice| &choice.report).collect();
-        let mut figures = scorecard::figures(&reports);
-        let others = self.tuned.goals.iter().filter(|goal| !figures.contains(goal));
-        figures.extend(others.copied().collect::<Vec<_>>());
-        figures
+        let mut statistics = scorecard::statistics(&reports);
+        let others = self.tuned.goals.iter().filter(|goal| !statistics.contains(goal));
+        statistics.extend(others.copied().collect::<Vec<_>>());
+        statistics
     }
 
-    fn change(&self, figure: Figure, choice: &Choice) -> Change {
-        Change::new(figure, [&self.tuned.current.report, &choice.report])
+    fn change(&self, statistic: Statistic, choice: &Choice) -> Change {
+        Change::new(statistic, [&self.tuned.current.report, &choice.report])
     }
 
     /// Returns the table of the changed settings and the scorecard.
     fn table(&self) -> Table {
         let choices = self.choices();
         let columns: Vec<_> = choices.iter().map(|c| (c.name.as_str(), &c.report)).collect();
-        let mut table = scorecard::table(&self.figures(), &columns);
+        let mut table = scorecard::table(&self.statistics(), &columns);
         let settings = self.tuned.knobs.iter().filter_map(|(knob, current)| {
             let new = |choice: &Choice| choice.changes.iter().find(|c| c.0 == knob.path).cloned();
             let values = choices.iter().map(|choice| new(choice).map_or(current.clone(), |c| c.1));
@@ -102,7 +102,7 @@ impl Answer<'_> {
     /// Returns the regressions of a choice, largest first.
     fn trade_offs(&self, choice: &Choice) -> Vec<Change> {
         let mut changes: Vec<Change> =
-            self.figures().iter().map(|f| self.change(*f, choice)).collect();
+            self.statistics().iter().map(|f| self.change(*f, choice)).collect();
         changes.retain(Change::is_trade_off);
         changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
         changes
@@ -141,7 +141,7 @@ impl Answer<'_> {
         notes.extend(results.filter_map(|result| {
             let rate = result.event_rate?;
             let [hours, most] = [rate.exposure, rate.interval[1]].map(|v| brief(v, Unit::Count));
-            let (what, count) = (noun(&result.figure()), rate.count);
+            let (what, count) = (noun(&result.statistic()), rate.count);
             Some(format!(
                 "Measured {count} {what} in {hours} node-hours: at most {most} per node-hour (95% CI)."
             ))
@@ -178,8 +178,9 @@ impl Answer<'_> {
         }
         let Some(answer) = tuned.answer() else { return (Tone::Bad, self.failure()) };
         let is_cut_short = tuned.ended != EndReason::Exhausted && tuned.options.is_empty();
-        let is_never = |figure: &Figure| figure.value(&answer.report).is_some_and(f64::is_infinite);
-        let never = self.figures().into_iter().find(is_never);
+        let is_never =
+            |statistic: &Statistic| statistic.value(&answer.report).is_some_and(f64::is_infinite);
+        let never = self.statistics().into_iter().find(is_never);
         let costs = tuned.options.iter().flat_map(|option| self.trade_offs(option));
         let worst = costs.rev().max_by(|a, b| a.factor().total_cmp(&b.factor()));
         let worst = worst.filter(|change| change.factor() >= LARGE);
@@ -197,7 +198,7 @@ impl Answer<'_> {
             }
         };
         text.extend(worst.map(|change| format!("; largest trade-off: {}", change.describe())));
-        text.extend(never.map(|figure| format!("; {} never completes", noun(&figure))));
+        text.extend(never.map(|statistic| format!("; {} never completes", noun(&statistic))));
         if tuned.current.status == Status::Failed {
             text += "; the current settings fail a threshold";
         }
@@ -227,7 +228,7 @@ impl Answer<'_> {
             (None, None) => match self
                 .trade_offs(closest)
                 .iter()
-                .find(|c| Some(c.figure) != closest.goal)
+                .find(|c| Some(c.statistic) != closest.goal)
             {
                 Some(worst) if worst.factor() > self.max_regression => {
                     format!("the closest has {}, which --max-regression forbids", worst.describe())
@@ -261,7 +262,7 @@ impl Answer<'_> {
             page.line("");
             page.out += &table.text(page.width, page.color);
         }
-        if let Some(note) = scorecard::not_measured(&self.figures()) {
+        if let Some(note) = scorecard::not_measured(&self.statistics()) {
             page.paragraph(2, style::FAINT, &note);
         }
         for (option, snippet) in self.tuned.options.iter().zip(&self.snippets) {
@@ -295,7 +296,7 @@ impl Answer<'_> {
             file: "answer.json",
             sections: Vec::new(),
         };
-        let blocks = scorecard::blocks(self.table(), &self.figures());
+        let blocks = scorecard::blocks(self.table(), &self.statistics());
         document.add(Visibility::NotInText, scorecard::TITLE, blocks);
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(self.thresholds())]);
         let options =
@@ -327,7 +328,9 @@ impl Answer<'_> {
             pairs.iter().map(|(key, value)| (key.clone(), json!(value))).collect()
         };
         let choice = |choice: &Choice| {
-            let value = |figure: &Figure| (figure.to_string(), json!(figure.value(&choice.report)));
+            let value = |statistic: &Statistic| {
+                (statistic.to_string(), json!(statistic.value(&choice.report)))
+            };
             let thresholds = choice.evaluation.threshold_results.iter().map(|r| {
                 json!({
                     "metric": r.threshold.metric.name, "expression": r.threshold.expression,
@@ -335,13 +338,13 @@ impl Answer<'_> {
                     "rate_ci95": r.event_rate.map(|rate| rate.interval),
                 })
             });
-            let trade_offs = self.trade_offs(choice).into_iter().map(|c| c.figure.to_string());
+            let trade_offs = self.trade_offs(choice).into_iter().map(|c| c.statistic.to_string());
             json!({
                 "name": choice.name,
                 "goal": choice.goal.map(|goal| goal.to_string()),
                 "settings": map(&choice.changes),
                 "status": format!("{:?}", choice.status).to_lowercase(),
-                "scorecard": self.figures().iter().map(value).collect::<Map<_, _>>(),
+                "scorecard": self.statistics().iter().map(value).collect::<Map<_, _>>(),
                 "scorecard_seeds": choice.report.runs.len(),
                 "trade_offs": trade_offs.collect::<Vec<_>>(),
                 "thresholds": thresholds.collect::<Vec<_>>(),
@@ -438,6 +441,6 @@ fn threshold_text(result: &ThresholdResult) -> String {
 fn actual(result: &ThresholdResult) -> String {
     match (result.event_rate, result.actual) {
         (Some(rate), _) => human_or_never(Some(rate.count as f64), Unit::Count),
-        (None, actual) => scorecard::format(&result.figure(), actual),
+        (None, actual) => scorecard::format(&result.statistic(), actual),
     }
 }

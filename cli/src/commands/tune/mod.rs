@@ -13,7 +13,7 @@ use wavetank::{
     config_files::{
         ExportOptions, Form, Imported, OnInexpressible, Pool, Product, Remarks, export,
     },
-    reports::Figure,
+    reports::Statistic,
     scenarios::{CheckedScenario, server_setting},
     sim_core::metrics::{self, Topic},
     sim_core::plan::Plan,
@@ -36,7 +36,7 @@ use crate::{
 use answer::{Answer, short_key};
 
 /// The goal of a search that has `--require` but no `--goal`.
-const DEFAULT_GOAL: Figure = Figure::default_for(&metrics::BANDWIDTH_NODE);
+const DEFAULT_GOAL: Statistic = Statistic::default_for(&metrics::BANDWIDTH_NODE);
 /// The minimum number of seeds if `--seeds` is not given.
 const DEFAULT_SEEDS: usize = 8;
 /// From this size, the minimum is [`MIN_SEEDS`], because runs take longer and vary less.
@@ -76,7 +76,7 @@ pub struct Args {
     /// Metric to minimize, such as bandwidth.node:avg or detection.all:p99 (maximized if higher is
     /// better); repeat for up to three options
     #[arg(long, value_name = "METRIC[:AGG]", value_parser = goal)]
-    goal: Vec<Figure>,
+    goal: Vec<Statistic>,
     /// Setting to search, optionally with a range or values, such as gossip_interval=100ms..1s
     /// (repeatable)
     #[arg(long, value_name = "KEY[=LO..HI]", value_parser = Knob::parse)]
@@ -392,7 +392,7 @@ fn warn_inexpressible(target: Target<'_>, base: &Scenario, knobs: &[Knob], scree
     }
 }
 
-fn goals(args: &Args, screen: &Screen) -> Vec<Figure> {
+fn goals(args: &Args, screen: &Screen) -> Vec<Statistic> {
     if !args.goal.is_empty() || args.source.require.is_empty() {
         return args.goal.clone();
     }
@@ -432,9 +432,9 @@ fn configuration(
 }
 
 /// Parses a goal. A metric without an aggregation gets its usual one.
-fn goal(text: &str) -> Result<Figure, String> {
+fn goal(text: &str) -> Result<Statistic, String> {
     let bare = metrics::metric(text.trim());
-    bare.map_or_else(|| Figure::parse(text), |metric| Ok(Figure::default_for(metric)))
+    bare.map_or_else(|| Statistic::parse(text), |metric| Ok(Statistic::default_for(metric)))
 }
 
 fn rate(text: &str) -> Result<f64, String> {

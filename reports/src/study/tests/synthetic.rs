@@ -7,13 +7,13 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    Figure, Report, ScenarioInfo,
+    Report, ScenarioInfo, Statistic,
     study::{Study, StudyPoint},
 };
 
 /// Parses a metric.
-fn figure(text: &str) -> Figure {
-    Figure::parse(text).expect("the metric is valid")
+fn statistic(text: &str) -> Statistic {
+    Statistic::parse(text).expect("the metric is valid")
 }
 
 /// Returns a pseudorandom number from 0 to 1 that depends only on `a` and `b`.
@@ -76,13 +76,13 @@ fn sweep(title: &str, keys: Keys<'_>, seeds: u64, limits: Limits<'_>, misses: bo
         title: title.into(),
         points: points.collect(),
         keys: keys.iter().map(|k| k.0.to_owned()).collect(),
-        figures: [
+        statistics: [
             "detection.all:p(99)",
             "dissemination.t999:med",
             "false_positives.episodes:rate",
             "bandwidth.node:mean",
         ]
-        .map(figure)
+        .map(statistic)
         .to_vec(),
     }
 }

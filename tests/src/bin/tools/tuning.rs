@@ -6,7 +6,7 @@ use wavetank::{
     compare::{CompareOptions, Comparison, Verdict},
     config_files::Product,
     reports::{
-        Figure,
+        Statistic,
         scorecard::{self, Change, LARGE},
     },
     scenarios::{Workload, presets},
@@ -65,7 +65,7 @@ fn check((preset, nodes, loss, threshold): (&str, u32, &str, &str)) -> Result<Ou
     }
     if let Some((metric, expression)) = threshold.split_once(": ") {
         base = base.set(&format!("thresholds.{metric}"), expression);
-        goals.push(Figure::parse("bandwidth.node:avg").map_err(Error::Usage)?);
+        goals.push(Statistic::parse("bandwidth.node:avg").map_err(Error::Usage)?);
     }
     let product = match preset.split('-').next() {
         Some("consul") => Product::Consul,
@@ -87,11 +87,11 @@ fn check((preset, nodes, loss, threshold): (&str, u32, &str, &str)) -> Result<Ou
         let changed = base.clone().with_settings(&choice.changes).seeds(SEEDS);
         let after = if choice.changes.is_empty() { before.clone() } else { changed.run()? };
         outcome.failed |= confirmed && !after.passed();
-        let figures = scorecard::figures(&[&before, &after]);
-        let options = CompareOptions { figures, ..CompareOptions::default() };
-        for row in Comparison::new(&before, &after, options).figures {
+        let statistics = scorecard::statistics(&[&before, &after]);
+        let options = CompareOptions { statistics, ..CompareOptions::default() };
+        for row in Comparison::new(&before, &after, options).statistics {
             let (actual, reports) = (row.change(), [&tuned.current.report, &choice.report]);
-            let was_shown = Change::new(actual.figure, reports).is_trade_off();
+            let was_shown = Change::new(actual.statistic, reports).is_trade_off();
             if row.verdict == Verdict::Worse && actual.factor() >= LARGE && !was_shown {
                 outcome.hidden.push(format!("{}: {}", choice.name, actual.describe()));
             }

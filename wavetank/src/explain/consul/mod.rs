@@ -75,7 +75,7 @@ const OVERLAP: Kind = Kind {
     metric: &metrics::LOCKS_OVERLAPS,
     name: "doubly held lock",
     thresholds: &[Topic::TwoHolders],
-    figure: (None, Aggregate::Count),
+    statistic: (None, Aggregate::Count),
     remedies: &[],
     find: Kind::incidents,
     routine: |_| None,
@@ -86,7 +86,7 @@ const STALE: Kind = Kind {
     metric: &metrics::DNS_STALE_TIME,
     name: "stale DNS answer",
     thresholds: &[Topic::DnsStaleness, Topic::MissedDnsChanges],
-    figure: (None, Aggregate::Mean),
+    statistic: (None, Aggregate::Mean),
     remedies: &[],
     find: Kind::periods,
     routine: |plan| {
@@ -157,7 +157,7 @@ pub(super) const KINDS: &[Kind] = &[
         metric: &metrics::LEADER_ELECTION_TIME,
         name: "leaderless period",
         thresholds: &[Topic::Leadership],
-        figure: (Some(&metrics::LEADER_DOWNTIME), Aggregate::Mean),
+        statistic: (Some(&metrics::LEADER_DOWNTIME), Aggregate::Mean),
         // The followers' timers, and then one more term.
         routine: |plan| {
             let raft = plan.cluster.servers.as_ref()?.config.raft;

@@ -7,46 +7,48 @@ use wavetank_sim_core::{
 };
 
 use super::{
-    CompareOptions, ConditionResult, FigureComparison, SIGNIFICANCE, Verdict, test::Sides,
+    CompareOptions, ConditionResult, SIGNIFICANCE, StatisticComparison, Verdict, test::Sides,
 };
 use crate::{
     answers,
-    report::{self, Figure, MEDIAN, MetricView, Report},
+    report::{self, MEDIAN, MetricView, Report, Statistic},
     scorecard::{self, max_if_missing_is_hidden},
 };
 
 /// Returns the default metrics for two reports: the scorecard with its problems, the declared
 /// aggregations, and every metric with a threshold. Most counters that are zero on both sides are
 /// omitted.
-pub fn default_figures(a: &Report, b: &Report) -> Vec<Figure> {
+pub fn default_statistics(a: &Report, b: &Report) -> Vec<Statistic> {
     let declared = |&metric: &&'static Metric| {
-        metric.aggregates.iter().map(move |&aggregate| Figure { metric, aggregate })
+        metric.aggregates.iter().map(move |&aggregate| Statistic { metric, aggregate })
     };
-    let mut figures: Vec<Figure> = METRICS.iter().flat_map(declared).collect();
-    figures.retain(|f| is_informative(f.metric, a, b) && has(a, f.metric) && has(b, f.metric));
-    for figure in scorecard::figures(&[a, b]) {
-        if !figures.contains(&figure) {
-            figures.push(figure);
+    let mut statistics: Vec<Statistic> = METRICS.iter().flat_map(declared).collect();
+    statistics.retain(|f| is_informative(f.metric, a, b) && has(a, f.metric) && has(b, f.metric));
+    for statistic in scorecard::statistics(&[a, b]) {
+        if !statistics.contains(&statistic) {
+            statistics.push(statistic);
         }
     }
     let thresholds = a.thresholds.iter().chain(&b.thresholds);
     for threshold in thresholds.filter_map(report::ThresholdVerdict::threshold) {
         let metric = threshold.metric;
-        let figure = match metric.kind {
-            MetricKind::Counter => Figure::default_for(metric),
-            _ => Figure { metric, aggregate: canonical(threshold.aggregate) },
+        let statistic = match metric.kind {
+            MetricKind::Counter => Statistic::default_for(metric),
+            _ => Statistic { metric, aggregate: canonical(threshold.aggregate) },
         };
-        if !figures.contains(&figure) && has(a, metric) && has(b, metric) {
-            figures.push(figure);
+        if !statistics.contains(&statistic) && has(a, metric) && has(b, metric) {
+            statistics.push(statistic);
         }
     }
     // No counter reveals the missing samples of these metrics.
     let is_untracked = |m: &&Metric| m.role == MetricRole::Outcome && m.families.is_empty();
-    for metric in figures.clone().into_iter().map(|figure| figure.metric).filter(is_untracked) {
-        figures.extend(max_if_missing_is_hidden(&figures, metric, &[a, b]));
+    for metric in
+        statistics.clone().into_iter().map(|statistic| statistic.metric).filter(is_untracked)
+    {
+        statistics.extend(max_if_missing_is_hidden(&statistics, metric, &[a, b]));
     }
-    figures.sort_by_key(|figure| figure.metric.position());
-    figures
+    statistics.sort_by_key(|statistic| statistic.metric.position());
+    statistics
 }
 
 /// Maps equivalent aggregations to one form, such as `p50` to `med`.
@@ -77,26 +79,30 @@ fn has(report: &Report, metric: &Metric) -> bool {
 }
 
 /// Returns the requested metrics, plus the metrics that the conditions refer to.
-pub(super) fn requested_figures(options: &CompareOptions, a: &Report, b: &Report) -> Vec<Figure> {
-    let mut figures = options.figures.clone();
-    if figures.is_empty() {
-        figures = default_figures(a, b);
+pub(super) fn requested_statistics(
+    options: &CompareOptions,
+    a: &Report,
+    b: &Report,
+) -> Vec<Statistic> {
+    let mut statistics = options.statistics.clone();
+    if statistics.is_empty() {
+        statistics = default_statistics(a, b);
     }
     for condition in &options.conditions {
         let new = match condition.aggregate {
-            Some(aggregate) => Figure { metric: condition.metric, aggregate },
-            None if figures.iter().any(|f| f.metric == condition.metric) => continue,
-            None => Figure::default_for(condition.metric),
+            Some(aggregate) => Statistic { metric: condition.metric, aggregate },
+            None if statistics.iter().any(|f| f.metric == condition.metric) => continue,
+            None => Statistic::default_for(condition.metric),
         };
-        if !figures.contains(&new) {
-            figures.push(new);
+        if !statistics.contains(&new) {
+            statistics.push(new);
         }
     }
     for condition in options.conditions.iter().filter(|c| c.aggregate.is_none()) {
-        let slowest = max_if_missing_is_hidden(&figures, condition.metric, &[a, b]);
-        figures.extend(slowest);
+        let slowest = max_if_missing_is_hidden(&statistics, condition.metric, &[a, b]);
+        statistics.extend(slowest);
     }
-    figures
+    statistics
 }
 
 /// Returns the problems in the summary of B that cannot be tested, because A has no data for their
@@ -116,16 +122,17 @@ pub(super) fn new_problems(a: &Report, b: &Report) -> Vec<String> {
 }
 
 /// Explains why a metric could not be compared.
-pub(super) fn why_left_out(figure: &Figure, sides: &Sides<'_>) -> String {
-    let reasons =
-        sides.runs.map(|runs| MetricView::new(runs.iter().copied(), figure.metric).why_no_data());
+pub(super) fn why_left_out(statistic: &Statistic, sides: &Sides<'_>) -> String {
+    let reasons = sides
+        .runs
+        .map(|runs| MetricView::new(runs.iter().copied(), statistic.metric).why_no_data());
     let why = match reasons {
         [None, Some(why)] => format!("no data in B: {why}"),
         [Some(why), None] => format!("no data in A: {why}"),
         [Some(_), Some(why)] => format!("no data in A or B: {why}"),
         [None, None] => "cannot be computed".to_owned(),
     };
-    format!("{figure}: {why}")
+    format!("{statistic}: {why}")
 }
 
 /// A regression check, written `METRIC[:AGG][>MARGIN%]`. It fails if B is worse than A by more than
@@ -151,8 +158,8 @@ impl Condition {
             None => (text.trim(), None),
         };
         let (metric, aggregate) = if what.contains(':') {
-            let figure = Figure::parse(what)?;
-            (figure.metric, Some(figure.aggregate))
+            let statistic = Statistic::parse(what)?;
+            (statistic.metric, Some(statistic.aggregate))
         } else {
             let Some(metric) = metric(what) else {
                 let hint = suggestion(what)
@@ -169,22 +176,22 @@ impl Condition {
     /// be significant.
     pub(super) fn judge(
         &self,
-        rows: &[FigureComparison],
+        rows: &[StatisticComparison],
         margin: f64,
         ended_early: bool,
     ) -> ConditionResult {
-        let is_meant = |row: &&FigureComparison| {
+        let is_meant = |row: &&StatisticComparison| {
             row.spec.metric == self.metric
                 && self.aggregate.is_none_or(|aggregate| row.spec.aggregate == aggregate)
         };
         let margin = self.margin.unwrap_or(margin);
-        let rows: Vec<&FigureComparison> = rows.iter().filter(is_meant).collect();
-        let points_to_worse = |row: &FigureComparison| {
+        let rows: Vec<&StatisticComparison> = rows.iter().filter(is_meant).collect();
+        let points_to_worse = |row: &StatisticComparison| {
             row.direction != 0.0
                 && (row.direction > 0.0) != row.spec.more_is_better()
                 && row.relative.is_none_or(|share| libm::fabs(share) > margin)
         };
-        let worse = |row: &&&FigureComparison| {
+        let worse = |row: &&&StatisticComparison| {
             let beyond = row.relative.is_none_or(|share| libm::fabs(share) > margin);
             // A condition may have a smaller margin than the comparison, whose verdict is then
             // `None`.
@@ -193,7 +200,7 @@ impl Condition {
                     && row.verdict == Verdict::None
                     && points_to_worse(row)
         };
-        let bad: Vec<&str> = rows.iter().filter(worse).map(|r| r.figure.as_str()).collect();
+        let bad: Vec<&str> = rows.iter().filter(worse).map(|r| r.statistic.as_str()).collect();
         let undecided = rows
             .iter()
             .find(|row| row.verdict == Verdict::None && !row.enough_runs && points_to_worse(row));
@@ -202,7 +209,7 @@ impl Condition {
             ([], _) if ended_early => "some runs of B ended early".to_owned(),
             ([], None) => String::new(),
             ([], Some(undecided)) => {
-                format!("too few seeds to compare {}", undecided.figure)
+                format!("too few seeds to compare {}", undecided.statistic)
             }
             (bad, _) => format!("{} regressed", bad.join(", ")),
         };

@@ -16,14 +16,14 @@ use crate::{judge::measure, stats::Interval};
 
 /// A metric and an aggregation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Figure {
+pub struct Statistic {
     /// The metric.
     pub metric: &'static Metric,
     /// The aggregation that reduces the metric to one number.
     pub aggregate: Aggregate,
 }
 
-impl Figure {
+impl Statistic {
     /// Combines a metric with an aggregation.
     pub const fn new(metric: &'static Metric, aggregate: Aggregate) -> Self {
         Self { metric, aggregate }
@@ -37,9 +37,9 @@ impl Figure {
     /// missing or does not apply to the metric.
     ///
     /// ```
-    /// use wavetank_reports::Figure;
-    /// assert_eq!(Figure::parse("detection.all:p99").unwrap().to_string(), "detection.all:p(99)");
-    /// assert!(Figure::parse("detection.all:rate").is_err());
+    /// use wavetank_reports::Statistic;
+    /// assert_eq!(Statistic::parse("detection.all:p99").unwrap().to_string(),
+    /// "detection.all:p(99)"); assert!(Statistic::parse("detection.all:rate").is_err());
     /// ```
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
@@ -146,13 +146,13 @@ impl Figure {
     }
 }
 
-impl From<&Threshold> for Figure {
+impl From<&Threshold> for Statistic {
     fn from(threshold: &Threshold) -> Self {
         Self { metric: threshold.metric, aggregate: threshold.aggregate }
     }
 }
 
-impl fmt::Display for Figure {
+impl fmt::Display for Statistic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.metric.name, self.aggregate)
     }
@@ -228,10 +228,10 @@ mod tests {
             ("health.score:max", "health.score:max", Some(2.0), Some(2.0)),
             ("heal:max", "heal:max", None, None),
         ] {
-            let figure = Figure::parse(text).expect(text);
-            assert_eq!(figure.to_string(), shown);
+            let statistic = Statistic::parse(text).expect(text);
+            assert_eq!(statistic.to_string(), shown);
             assert_eq!(
-                (figure.value(&report), figure.value_in_run(&report.runs[0])),
+                (statistic.value(&report), statistic.value_in_run(&report.runs[0])),
                 (wanted, first)
             );
         }
@@ -248,7 +248,7 @@ mod tests {
             ("false_positives.episodes:p99", "does not apply to a counter"),
             ("detection.all:maxx", "did you mean `max`?"),
         ] {
-            let error = Figure::parse(text).expect_err(text);
+            let error = Statistic::parse(text).expect_err(text);
             assert!(error.contains(wanted), "{text}: {error}");
         }
     }
@@ -257,10 +257,11 @@ mod tests {
     fn a_count_derives_its_interval_from_its_rate() {
         let run = report().runs.remove(0);
         let report = Report::from_runs(ScenarioInfo::default(), vec![run; 10], &[]);
-        let count = Figure::parse("false_positives.episodes:count").expect("the metric is valid");
+        let count =
+            Statistic::parse("false_positives.episodes:count").expect("the metric is valid");
         assert_eq!(count.interval(&report), [Some(30.0); 2]);
         assert_eq!(
-            Figure::parse("heal:max").expect("the metric is valid").interval(&report),
+            Statistic::parse("heal:max").expect("the metric is valid").interval(&report),
             [None, None]
         );
     }
@@ -291,10 +292,10 @@ mod tests {
         let outcomes =
             (1..=10).map(|seed| outcome((seed, if seed == 3 { 90.0 } else { 0.0 }))).collect();
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
-        let figure = Figure::parse("queue.depth:avg").expect("the metric is valid");
-        let [low, high] = figure.interval(&report);
+        let statistic = Statistic::parse("queue.depth:avg").expect("the metric is valid");
+        let [low, high] = statistic.interval(&report);
         assert!(low.is_some_and(|low| low >= 0.0), "{low:?}");
-        assert!(high > figure.value(&report), "{high:?}");
+        assert!(high > statistic.value(&report), "{high:?}");
     }
 
     #[test]

@@ -287,7 +287,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
                 .servers
                 .as_ref()
                 .map_or("", |s| s.applications.definitions.name_of(change.begin));
-            format!("{} {name} on {}", change.verb, who(w))
+            format!("{} {name} on {}", change.action, who(w))
         }
         Action::Program { who: w, fault } => match fault {
             ProgramFault::Disk(None) => format!("freeze the disk of {}", who(w)),

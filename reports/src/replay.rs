@@ -124,7 +124,8 @@ pub struct ReplayedEntry {
     /// The event ID.
     pub entry: String,
     /// The action.
-    pub verb: &'static str,
+    #[serde(rename = "verb")]
+    pub action: &'static str,
     /// The start time, in nanoseconds.
     pub at_ns: u64,
     /// For a lasting condition, the end time, capped at the end of the run. Otherwise `None`.

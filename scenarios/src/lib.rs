@@ -116,8 +116,9 @@ pub fn full_path(key: &str) -> String {
 }
 
 /// Returns each timeline action's name, its description, and whether it accepts `for`.
-pub fn verbs() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
-    lower::verbs::all().map(|verb| (verb.name, verb.help, verb.duration_error_help.is_empty()))
+pub fn actions() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
+    lower::actions::all()
+        .map(|action| (action.name, action.help, action.duration_error_help.is_empty()))
 }
 
 /// A validated scenario, ready to run.

@@ -8,7 +8,7 @@ use std::{cmp::Reverse, ops::Range};
 use crate::{
     go_names::{self, CONFIG, canonical_key},
     keys::{Key, ValueType},
-    lower::{SECTIONS, consul, timeline::item_names, verbs},
+    lower::{SECTIONS, actions, consul, timeline::item_names},
     problem::{Problem, Severity, SourceMap, SourceSpan},
     spell,
     yaml::{self, Node, NodeKind, Pair},
@@ -226,8 +226,8 @@ impl Edit<'_> {
             // Expand an action's shorthand (`crash: a-03`), so that other parameters can be set.
             if i == 3
                 && parts[0].0 == "timeline"
-                && let Some(verb) = verbs::get(parts[2].0)
-                && let Some(key) = verbs::short_key(verb, &node.kind)
+                && let Some(action) = actions::get(parts[2].0)
+                && let Some(key) = actions::short_key(action, &node.kind)
             {
                 *node = node.clone().nested_under(key);
             }

@@ -10,7 +10,8 @@ use crate::{
     config_keys::{CONFIG_KEYS, Layer},
     keys::{Key, KeyDefault, Keys, ValueType},
     lower::{
-        SECTIONS, applications, cluster, config, consul, fuzz, network, retry_join, timeline, verbs,
+        SECTIONS, actions, applications, cluster, config, consul, fuzz, network, retry_join,
+        timeline,
     },
     spell,
 };
@@ -33,8 +34,8 @@ const MAPS: [(&str, Keys); 18] = [
     ("a network", network::NETWORK),
     ("streams", &[network::STREAMS]),
     ("an entry", &[timeline::ENTRY]),
-    ("a path", &[verbs::paths::PATH]),
-    ("an answer", verbs::serf::ANSWER),
+    ("a path", &[actions::paths::PATH]),
+    ("an answer", actions::serf::ANSWER),
 ];
 
 /// Returns the Markdown table for a marker such as `keys of a cluster`, `settings of Serf` or
@@ -62,13 +63,13 @@ pub fn reference_table(wanted: &str) -> Option<String> {
     let mut out =
         "| Action | Parameter | Type | Default | Description |\n|---|---|---|---|---|\n".to_owned();
     for name in wanted.strip_prefix("verbs ")?.split(' ') {
-        let verb = verbs::get(name)?;
-        let _ = writeln!(out, "| `{name}` | | | | {} |", verb.help);
+        let action = actions::get(name)?;
+        let _ = writeln!(out, "| `{name}` | | | | {} |", action.help);
         // The `nodes` selector and the path keys are documented separately.
         let is_common = |table: &[Key]| {
             table[0].name == "nodes" && (table.len() == 1 || table[1].name == "between")
         };
-        let own = verb.parameters.iter().copied().filter(|table| !is_common(table)).flatten();
+        let own = action.parameters.iter().copied().filter(|table| !is_common(table)).flatten();
         own.for_each(|key| out.extend(["| ", &row(key)]));
     }
     Some(out)

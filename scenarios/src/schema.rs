@@ -12,6 +12,7 @@ use crate::{
     keys::{Key, KeyDefault, Keys, ValueType},
     lower::{
         SECTIONS,
+        actions::{self, ActionSpec, serf::ANSWER},
         applications::{LOCK, SERVICE},
         config::{ENCRYPTION, LIFEGUARD, LIFEGUARD_PARTS, NON_PLAIN_KEYS},
         fuzz::{Fault, Property},
@@ -19,7 +20,6 @@ use crate::{
         real_agents::{MAX_REAL_AGENTS, REAL_AGENT},
         selector::SELECTOR,
         timeline::{ENTRY, POISSON, RANGE},
-        verbs::{self, Verb, serf::ANSWER},
     },
     presets::PRESETS,
 };
@@ -102,15 +102,15 @@ fn setting(key: &ConfigKey) -> Value {
 }
 
 /// Returns the schema for an action's parameters, including its shorthand.
-fn verb(verb: &Verb) -> Value {
-    let long = map(verb.help, verb.parameters);
-    let first = &verb.parameters[0][0];
+fn action(spec: &ActionSpec) -> Value {
+    let long = map(spec.help, spec.parameters);
+    let first = &spec.parameters[0][0];
     match (first.name, first.value_type) {
-        _ if !verb.parameters.iter().copied().flatten().any(|key| key.name == "nodes") => long,
+        _ if !spec.parameters.iter().copied().flatten().any(|key| key.name == "nodes") => long,
         ("nodes", _) => {
-            json!({"anyOf": [{"$ref": "#/definitions/nodes"}, long], "description": verb.help})
+            json!({"anyOf": [{"$ref": "#/definitions/nodes"}, long], "description": spec.help})
         }
-        _ => json!({"anyOf": [value(first), long], "description": verb.help}),
+        _ => json!({"anyOf": [value(first), long], "description": spec.help}),
     }
 }
 
@@ -158,10 +158,10 @@ fn definitions() -> Value {
             config["properties"][go_name] = setting(key);
         }
     }
-    for one in verbs::all() {
-        entry["properties"][one.name] = verb(one);
+    for one in actions::all() {
+        entry["properties"][one.name] = action(one);
     }
-    entry["oneOf"] = verbs::all().map(|verb| json!({"required": [verb.name]})).collect();
+    entry["oneOf"] = actions::all().map(|spec| json!({"required": [spec.name]})).collect();
     json!({
         "duration": or_zero(quantity(
             &format!("^(\\+?({SPAN})+|0)$"),

@@ -204,7 +204,7 @@ impl Watch for Recorder {
             watch::Event::Script { entry, action, slots } if self.entries.len() < MAX_ENTRIES => {
                 self.entries.push(ReplayedEntry {
                     entry: entry.to_owned(),
-                    verb: action,
+                    action,
                     at_ns: context.now.since_start(),
                     until_ns: None,
                     slots: slots.iter().map(|slot| slot.0).collect(),

@@ -154,8 +154,9 @@ fn every_command_that_a_report_suggests_works() {
         let next = report["in_short"]["next"].as_array().expect("a list");
         assert_eq!(!next.is_empty(), some, "{arguments}: {next:?}");
         let text = shell.run_with(&format!("{arguments} --full"), SMALL).out;
-        let suggests =
-            ["wavetank explain ", "wavetank run "].iter().any(|verb| text.contains(verb));
+        let suggests = ["wavetank explain ", "wavetank run "]
+            .iter()
+            .any(|subcommand| text.contains(subcommand));
         assert_eq!(suggests, some, "{text}");
         for step in next {
             let command = step["command"].as_str().expect("a command");
@@ -225,9 +226,9 @@ fn the_summary_fits_a_small_terminal_and_ends_with_the_verdict() {
 }
 
 /// Returns the arguments of a suggested command, after joining its continuation lines.
-fn suggested(text: &str, verb: &str) -> Vec<String> {
+fn suggested(text: &str, subcommand: &str) -> Vec<String> {
     let joined = text.replace(" \\\n ", "");
-    let start = joined.find(&format!("wavetank {verb} ")).unwrap_or_else(|| panic!("{text}"));
+    let start = joined.find(&format!("wavetank {subcommand} ")).unwrap_or_else(|| panic!("{text}"));
     let line = joined[start..].lines().next().expect("a line");
     line.split_whitespace().skip(1).map(|word| word.trim_matches('\'').to_owned()).collect()
 }

@@ -51,8 +51,8 @@ pub fn find<'a>(report: &'a Report, metric: &Metric) -> Vec<Case<'a>> {
 /// by `scale` are not counted, because that event does not record which nodes left.
 fn stopped_counts(happened: &[PerformedEntry]) -> Vec<(u64, u64)> {
     let mut stopped = BTreeSet::new();
-    let after_each = happened.iter().map(|PerformedEntry { verb, at, nodes, .. }| {
-        match verb.as_str() {
+    let after_each = happened.iter().map(|PerformedEntry { action, at, nodes, .. }| {
+        match action.as_str() {
             "crash" | "leave" => stopped.extend(nodes),
             "join" | "restart" | "rolling-restart" | "scale" | "set-config" => {
                 for name in nodes {

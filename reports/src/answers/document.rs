@@ -253,7 +253,7 @@ fn add_timeline(document: &mut Document, report: &Report) {
         vec![
             when,
             h.occurrence.as_str().into(),
-            h.verb.as_str().into(),
+            h.action.as_str().into(),
             abbreviated_names(&h.nodes, h.count).into(),
         ]
     });

@@ -182,7 +182,7 @@ fn number(n: u64) -> String {
 /// Returns how often an action was performed, summed over all runs.
 fn performed(report: &Report, action: &str) -> u64 {
     let events = report.runs.iter().flat_map(|run| &run.happened);
-    events.filter(|event| event.verb == action).map(|event| event.count).sum()
+    events.filter(|event| event.action == action).map(|event| event.count).sum()
 }
 
 /// Reports the expectations that were neither met nor missed, which no counter includes.

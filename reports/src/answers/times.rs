@@ -191,16 +191,16 @@ fn change_timings() -> impl Iterator<Item = Timing> {
 }
 
 /// Returns the action of an occurrence, or an empty string if the report does not list its event.
-fn verb_of<'a>(report: &'a Report, occurrence: &str) -> &'a str {
+fn action_of<'a>(report: &'a Report, occurrence: &str) -> &'a str {
     let entry = occurrence.split_once('#').map_or(occurrence, |(entry, _)| entry);
     let mut happened = report.runs.iter().flat_map(|run| &run.happened);
-    happened.find(|h| h.occurrence == entry).map_or("", |h| h.verb.as_str())
+    happened.find(|h| h.occurrence == entry).map_or("", |h| h.action.as_str())
 }
 
 /// Returns a function that maps a sample to its index in [`change_timings`].
 fn kind_of_change(report: &Report) -> impl FnMut(&LocatedSample<'_>) -> usize {
-    let kind_of = |verb: &str| {
-        CHANGES.iter().position(|(verbs, _)| verbs.contains(&verb)).unwrap_or(CHANGES.len())
+    let kind_of = |action: &str| {
+        CHANGES.iter().position(|(actions, _)| actions.contains(&action)).unwrap_or(CHANGES.len())
     };
     // A restart can start with a leave, which counts as a separate change.
     let leaves = report.view(&metrics::LEAVE_TIME).samples().into_iter();
@@ -215,7 +215,7 @@ fn kind_of_change(report: &Report) -> impl FnMut(&LocatedSample<'_>) -> usize {
         let kind = if let Some((_, kind)) = kinds.iter().find(|(known, _)| known == entry) {
             *kind
         } else {
-            kinds.push((entry.to_owned(), kind_of(verb_of(report, entry))));
+            kinds.push((entry.to_owned(), kind_of(action_of(report, entry))));
             kinds[kinds.len() - 1].1
         };
         let left = restarts.contains(&kind) && leaves.contains(&place(sample));
@@ -297,7 +297,7 @@ pub(super) fn partition(report: &Report) -> Answer<'_> {
     // The timeline asks for other partitions, but one caused by `set-config` is a side effect.
     let located = report.view(&metrics::HEAL).samples();
     let by_settings =
-        located.iter().filter(|s| verb_of(report, &s.origin.occurrence) == "set-config").count();
+        located.iter().filter(|s| action_of(report, &s.origin.occurrence) == "set-config").count();
     if answer.problem.is_none() && by_settings > 0 {
         let partitions = plural(number(by_settings as u64), "partition");
         answer.problem = Some(format!("{partitions} caused by a config change"));

@@ -631,7 +631,7 @@ fn a_bandwidth_condition_fails_if_runs_ended_early() {
     assert_eq!(judged("bandwidth.node:avg", &a, &b).why, "");
     b.runs[7].happened.push(PerformedEntry {
         occurrence: "more than 5 messages queued".into(),
-        verb: "end".into(),
+        action: "end".into(),
         at: 9,
         count: 0,
         nodes: vec![],

@@ -345,5 +345,5 @@ fn common_entries(report: &Report) -> Vec<CommonEntry> {
         shared.retain(|h| !h.occurrence.contains('#'));
         shared.truncate(MAX_COMMON_ENTRIES);
     }
-    shared.into_iter().map(|h| CommonEntry { at: h.at, label: h.verb.clone() }).collect()
+    shared.into_iter().map(|h| CommonEntry { at: h.at, label: h.action.clone() }).collect()
 }

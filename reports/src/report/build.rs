@@ -92,7 +92,7 @@ fn ended_early(runs: &[Run]) -> Option<String> {
 
 /// Returns whether an event marks the early end of a run. If so, its `occurrence` holds the reason.
 pub(super) fn is_early_end(happened: &PerformedEntry) -> bool {
-    happened.verb == "end"
+    happened.action == "end"
 }
 
 /// Returns the BLAKE3 hash of the run digests, one per line, in seed order.

@@ -230,9 +230,9 @@ fn outcome(shape: Shape, seed: u64) -> Outcome {
             (name(i), changes)
         })
         .collect();
-    let happened = |occurrence: &str, verb: &str, at, node: &str, count| PerformedEntry {
+    let happened = |occurrence: &str, action: &str, at, node: &str, count| PerformedEntry {
         occurrence: occurrence.into(),
-        verb: verb.into(),
+        action: action.into(),
         at,
         nodes: vec![node.into()],
         count,

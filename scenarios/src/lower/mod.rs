@@ -1,5 +1,6 @@
 //! Lowers the tree to a plan, section by section: a later section may refer to an earlier one.
 
+pub(crate) mod actions;
 pub(crate) mod applications;
 pub(crate) mod cluster;
 pub(crate) mod config;
@@ -14,7 +15,6 @@ mod snapshots;
 pub(crate) mod tags;
 mod thresholds;
 pub(crate) mod timeline;
-pub(crate) mod verbs;
 
 use std::collections::BTreeMap;
 
@@ -31,11 +31,11 @@ use crate::{
     yaml::{Node, NodeKind},
 };
 
+use actions::Deferred;
 use cluster::CLUSTER;
 use network::NETWORK;
 use selector::SelectorScope;
 use timeline::TimelineContext;
-use verbs::Deferred;
 
 /// Limit on the number of distinct configs times the number of `set-config` events. Each event can
 /// double the number of configs, so this bounds time and memory.

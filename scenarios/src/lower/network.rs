@@ -7,9 +7,9 @@ use wavetank_sim_core::plan::{
 };
 
 use super::{
+    actions::Deferred,
     faults::{self, BANDWIDTH, DELAY, LOSS, PROBABILITY, REORDER},
     selector::SelectorScope,
-    verbs::Deferred,
 };
 use crate::{
     keys::{DURATION, FIXED_SELECTOR, Key, Keys, ValueType, keys},

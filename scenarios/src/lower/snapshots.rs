@@ -5,7 +5,7 @@ use wavetank_applications::Config;
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::plan::{Action, Candidates, Entry, SlotSet, When};
 
-use super::{selector::SelectorScope, timeline::verb_of, verbs::Deferred};
+use super::{actions::Deferred, selector::SelectorScope, timeline::action_of};
 use crate::{read::Value, yaml::Node};
 
 /// Whether a `set-config` has enabled snapshots by the time of a restart.
@@ -44,8 +44,8 @@ pub(super) fn check(
             },
         );
         let Some((kept, name)) = kept.min_by_key(|(kept, _)| *kept) else { continue };
-        let state = verb_of(list[i].pairs()).and_then(|(verb, _)| {
-            Some(timeline.item(i, &list[i]).value_of(verb).value_of(verb.value.pair("state")?))
+        let state = action_of(list[i].pairs()).and_then(|(action, _)| {
+            Some(timeline.item(i, &list[i]).value_of(action).value_of(action.value.pair("state")?))
         });
         let Some(state) = state else { continue };
         match kept {

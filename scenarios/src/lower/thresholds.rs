@@ -8,7 +8,7 @@ use wavetank_sim_core::{
     threshold::Threshold,
 };
 
-use super::verbs::Deferred;
+use super::actions::Deferred;
 use crate::{read::Value, resolved::ResolvedValue, spell, yaml::NodeKind};
 
 /// Reads the section, and warns about metrics for which no timeline event produces samples.

@@ -9,9 +9,9 @@ use wavetank_sim_core::plan::{
 };
 
 use super::{
+    actions::{self, ActionSpec, Deferred},
     selector::SelectorScope,
     snapshots,
-    verbs::{self, Deferred, Verb},
 };
 use crate::{
     keys::{COUNT, DURATION, DURATION_OR_RANGE, Key, ValueType, keys},
@@ -65,8 +65,8 @@ pub(crate) struct EntryNames {
 }
 
 /// Returns the first key in an event that is an action.
-pub(super) fn verb_of(pairs: &[Pair]) -> Option<(&Pair, &'static Verb)> {
-    pairs.iter().find_map(|p| verbs::get(&p.key).map(|v| (p, v)))
+pub(super) fn action_of(pairs: &[Pair]) -> Option<(&Pair, &'static ActionSpec)> {
+    pairs.iter().find_map(|p| actions::get(&p.key).map(|v| (p, v)))
 }
 
 /// Returns each list item's `id` or `name`. The fallback is `ACTION-N`, where N counts the events
@@ -74,11 +74,11 @@ pub(super) fn verb_of(pairs: &[Pair]) -> Option<(&Pair, &'static Verb)> {
 pub(crate) fn item_names(items: &[Node]) -> Vec<String> {
     let mut count: BTreeMap<&str, u32> = BTreeMap::new();
     let name = |item: &Node| {
-        let verb = verb_of(item.pairs()).map_or("entry", |(_, verb)| verb.name);
-        let n = count.entry(verb).or_default();
+        let action = action_of(item.pairs()).map_or("entry", |(_, action)| action.name);
+        let n = count.entry(action).or_default();
         *n += 1;
         let given = item.get("id").or_else(|| item.get("name")).and_then(Node::text);
-        given.map_or_else(|| format!("{verb}-{n}"), str::to_owned)
+        given.map_or_else(|| format!("{action}-{n}"), str::to_owned)
     };
     items.iter().map(name).collect()
 }
@@ -101,7 +101,7 @@ pub(crate) fn names(timeline: &Value<'_>) -> EntryNames {
                 names.by_id.insert(id.clone(), index);
             }
         }
-        let who = verb_of(entry.pairs()).and_then(|(verb, _)| verb.value.get("nodes"));
+        let who = action_of(entry.pairs()).and_then(|(action, _)| action.value.get("nodes"));
         if let Some(pick) = who.and_then(|who| who.get("as"))
             && let Some(name) = pick.text()
             && let Some(first) = names.picks.insert(name.to_owned(), index)
@@ -155,7 +155,7 @@ fn entry(
 ) -> Option<((Entry, Deferred), ResolvedValue)> {
     let errors_before = value.cx.error_count();
     let mut fields = value.fields(&[ENTRY], "an event such as `{at: 10s, crash: a-03}`")?;
-    let found = verb_of(fields.pairs());
+    let found = action_of(fields.pairs());
     let id = context.names.ids.get(index).cloned().unwrap_or_default();
     if let Some(given) = fields.value("id")
         && let Some(id) = String::read(&given)
@@ -170,24 +170,24 @@ fn entry(
     if duration == Some(Duration(0)) {
         fields.at("for").error("duration must be greater than 0", "use a duration such as `1s`");
     }
-    let action = found.and_then(|(pair, verb)| {
-        check_single_verb(&fields, pair);
-        if duration.is_some() && !verb.duration_error_help.is_empty() {
-            let message = format!("`{}` does not support `for`", verb.name);
-            fields.at_key("for").error_with_help(message, "", verb.duration_error_help);
+    let action = found.and_then(|(pair, spec)| {
+        check_single_action(&fields, pair);
+        if duration.is_some() && !spec.duration_error_help.is_empty() {
+            let message = format!("`{}` does not support `for`", spec.name);
+            fields.at_key("for").error_with_help(message, "", spec.duration_error_help);
         }
-        let scope = if verb.selects_real_agents { context.network_scope } else { context.scope };
-        let (action, resolved) = verbs::read(&fields.at_key(verb.name), verb, scope)?;
-        fields.put(verb.name, resolved);
+        let scope = if spec.selects_real_agents { context.network_scope } else { context.scope };
+        let (action, resolved) = actions::read(&fields.at_key(spec.name), spec, scope)?;
+        fields.put(spec.name, resolved);
         Some(action)
     });
     // An unknown key is probably a misspelled action, and is reported separately.
     let is_known = |given: &Pair| ENTRY.iter().any(|key| key.name == given.key);
     if found.is_none() && fields.pairs().iter().all(is_known) {
-        let help = format!("add one of {}", spell::list(verbs::all().map(|v| v.name)));
+        let help = format!("add one of {}", spell::list(actions::all().map(|v| v.name)));
         value.error_with_help("event has no action", "", help);
     }
-    fields.allow(verbs::all().map(|verb| verb.name));
+    fields.allow(actions::all().map(|spec| spec.name));
     let resolved = fields.close();
     if value.cx.error_count() > errors_before {
         return None;
@@ -199,9 +199,9 @@ fn entry(
 }
 
 /// Reports every action in an event after the first.
-fn check_single_verb(fields: &Fields<'_>, first: &Pair) {
+fn check_single_action(fields: &Fields<'_>, first: &Pair) {
     for pair in fields.pairs() {
-        if verbs::get(&pair.key).is_some() && pair.key != first.key {
+        if actions::get(&pair.key).is_some() && pair.key != first.key {
             let message =
                 format!("event has more than one action: `{}` and `{}`", first.key, pair.key);
             fields
@@ -365,8 +365,8 @@ fn check_order(timeline: &Value<'_>, list: &[Node], entries: &[(Entry, Deferred)
         if let When::After { entry: event, known, .. } = entry.when {
             needed.push(event);
             let event = usize::from(event);
-            let is_local = |(_, verb): (&Pair, &Verb)| !verb.is_gossiped;
-            if known && verb_of(list[event].pairs()).is_some_and(is_local) {
+            let is_local = |(_, action): (&Pair, &ActionSpec)| !action.is_gossiped;
+            if known && action_of(list[event].pairs()).is_some_and(is_local) {
                 let at = list[i].get("after").unwrap_or(&list[i]);
                 let at = Value { path: format!("timeline[{i}].after"), ..timeline.with(at) };
                 let message = format!(
@@ -420,11 +420,11 @@ fn check_times(
         };
         if entry.repeat.is_none()
             && let Some(&other) = deferred.picks.iter().find(picks_later)
-            && let Some((verb, _)) = verb_of(list[i].pairs())
+            && let Some((action, _)) = action_of(list[i].pairs())
         {
             let id = &entries[usize::from(other)].0.id;
             let message = format!("selector matches no nodes: `{id}` has not picked any yet");
-            item.value_of(verb).error(message, "schedule this event after the pick");
+            item.value_of(action).error(message, "schedule this event after the pick");
         }
     }
 }
@@ -451,12 +451,12 @@ fn warn_ineffective_repetitions(
             && who.pick.is_some()
             && !who.repick
             && !is_undone
-            && let Some((verb, _)) = verb_of(list[i].pairs())
+            && let Some((spec, _)) = action_of(list[i].pairs())
         {
             let message =
                 "every repetition selects the same nodes, so only the first has an effect";
             let help = "add `repick: true` next to `pick` to select new nodes each time";
-            timeline.item(i, &list[i]).value_of(verb).warn(message, help);
+            timeline.item(i, &list[i]).value_of(spec).warn(message, help);
         }
     }
 }

@@ -76,7 +76,7 @@ impl Simulation<'_> {
             }
             _ => self.lan.app(slot).is_some(),
         });
-        self.record_action(occurrence, what.verb(), &slots);
+        self.record_action(occurrence, what.action_name(), &slots);
         match what {
             AppAction::Broadcast { bytes, replaces } => {
                 for slot in slots {

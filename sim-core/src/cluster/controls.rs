@@ -14,7 +14,7 @@ impl Simulation<'_> {
     pub(super) fn begin_control(&mut self, occurrence: Occurrence) {
         let entry = &self.plan.timeline[usize::from(occurrence.entry)];
         let Action::Control { who, change } = &entry.action else { return };
-        let slots = self.record_targets(occurrence, who, change.verb);
+        let slots = self.record_targets(occurrence, who, change.action);
         let until = Time(entry.duration.map_or(self.plan.duration, |time| self.now().0 + time));
         for &slot in &slots {
             let active = self.script.controllers.entry((slot, change.begin.target())).or_default();

@@ -544,13 +544,13 @@ impl Simulation<'_> {
     pub(super) fn record_action(
         &mut self,
         occurrence: Occurrence,
-        verb: &'static str,
+        action: &'static str,
         slots: &[Slot],
     ) {
         let entry = &self.plan.timeline[occurrence.entry as usize];
-        emit!(self.lan, watch::Event::Script { entry: &entry.id, action: verb, slots });
+        emit!(self.lan, watch::Event::Script { entry: &entry.id, action, slots });
         let cluster = cluster_ref!(self.lan);
-        self.lan.kernel.metrics.record_action(occurrence, verb, slots, &cluster);
+        self.lan.kernel.metrics.record_action(occurrence, action, slots, &cluster);
     }
 
     /// Notifies the watcher that an occurrence is continuing.
@@ -575,10 +575,10 @@ impl Simulation<'_> {
         &mut self,
         occurrence: Occurrence,
         who: &Selector,
-        verb: &'static str,
+        action: &'static str,
     ) -> Vec<Slot> {
         let slots = self.select(occurrence, 0, who);
-        self.record_action(occurrence, verb, &slots);
+        self.record_action(occurrence, action, &slots);
         slots
     }
 
@@ -587,10 +587,10 @@ impl Simulation<'_> {
         &mut self,
         occurrence: Occurrence,
         who: &Selector,
-        verb: &'static str,
+        action: &'static str,
     ) -> Vec<Slot> {
         let slots = self.select_running(occurrence, who);
-        self.record_action(occurrence, verb, &slots);
+        self.record_action(occurrence, action, &slots);
         slots
     }
 
@@ -676,7 +676,7 @@ impl Simulation<'_> {
             Action::Fault { path, fault } => {
                 let from = self.select(occurrence, 0, &path.from);
                 let to = self.select(occurrence, 1, &path.to);
-                self.record_action(occurrence, fault_verb(fault), &from);
+                self.record_action(occurrence, fault_action_name(fault), &from);
                 let condition = Condition::Fault {
                     from: SlotSet::from_slots(from),
                     to: SlotSet::from_slots(to),
@@ -714,8 +714,8 @@ impl Simulation<'_> {
                 self.lan.kernel.metrics.record_known(occurrence.entry);
             }
             Action::Program { who, fault } => {
-                let verb = if matches!(fault, ProgramFault::Disk(_)) { "disk" } else { "block" };
-                let slots = SlotSet::from_slots(self.record_targets(occurrence, who, verb));
+                let action = if matches!(fault, ProgramFault::Disk(_)) { "disk" } else { "block" };
+                let slots = SlotSet::from_slots(self.record_targets(occurrence, who, action));
                 self.with_programs(|programs, hosts| {
                     programs.runtime.begin_fault(occurrence, slots, *fault);
                     programs.network_changed(hosts.now());
@@ -925,7 +925,7 @@ fn service_time(service: Nanos, cpu: u32) -> Nanos {
 }
 
 /// Returns the action name for a path fault.
-const fn fault_verb(fault: &crate::plan::PathFault) -> &'static str {
+const fn fault_action_name(fault: &crate::plan::PathFault) -> &'static str {
     use crate::plan::PathFault::{Bandwidth, Corrupt, Delay, Duplicate, Loss, Reorder};
     match fault {
         Delay(_) => "delay",

@@ -69,8 +69,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// Records the preconditions that follow from the timeline and the cluster's layout.
     fn list_preconditions(&self, outcome: &mut Outcome) {
-        let ran = |verbs: &[&str]| {
-            outcome.happened.iter().any(|h| h.count > 0 && verbs.contains(&h.verb.as_str()))
+        let ran = |actions: &[&str]| {
+            outcome.happened.iter().any(|h| h.count > 0 && actions.contains(&h.action.as_str()))
         };
         let left = outcome.samples.iter().any(|sample| sample.metric == &metrics::LEAVE_TIME)
             || outcome.histograms.iter().any(|histogram| histogram.metric == &metrics::LEAVE_TIME);

@@ -509,7 +509,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub fn record_early_end(&mut self, why: String, now: Time) {
         self.happened.push(PerformedEntry {
             occurrence: why,
-            verb: "end".to_owned(),
+            action: "end".to_owned(),
             at: now.since_start(),
             nodes: Vec::new(),
             count: 0,
@@ -531,12 +531,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
     fn add_to_shared_entry(
         &mut self,
         title: &str,
-        verb: &str,
+        action: &str,
         slot: Slot,
         cluster: &ClusterRef<'_>,
     ) {
         let name = cluster.slot_name(slot);
-        if let Some(entry) = self.happened.iter_mut().find(|entry| entry.verb == verb) {
+        if let Some(entry) = self.happened.iter_mut().find(|entry| entry.action == action) {
             entry.count += 1;
             if entry.nodes.len() < MAX_LISTED_NAMES {
                 entry.nodes.push(name);
@@ -545,7 +545,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         self.happened.push(PerformedEntry {
             occurrence: title.to_owned(),
-            verb: verb.to_owned(),
+            action: action.to_owned(),
             at: cluster.now.since_start(),
             count: 1,
             nodes: vec![name],
@@ -556,7 +556,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub fn record_action(
         &mut self,
         occurrence: Occurrence,
-        verb: &'static str,
+        action: &'static str,
         slots: &[Slot],
         cluster: &ClusterRef<'_>,
     ) {
@@ -564,7 +564,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             // With no targets, there is no update to wait for.
             self.record_known(occurrence.entry);
         }
-        if ["restart", "set-config"].contains(&verb) {
+        if ["restart", "set-config"].contains(&action) {
             self.restarted = Some((occurrence, cluster.now, slots.to_vec()));
         }
         if !self.results.count_occurrence(occurrence.entry) {
@@ -573,10 +573,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let occurrence = self.occurrence_name(occurrence);
         let names = slots.iter().map(|&slot| cluster.slot_name(slot));
         let nodes = names.take(MAX_LISTED_NAMES).collect();
-        let (verb, count) = (verb.to_owned(), slots.len() as u64);
+        let (action, count) = (action.to_owned(), slots.len() as u64);
         self.happened.push(PerformedEntry {
             occurrence,
-            verb,
+            action,
             at: cluster.now.since_start(),
             count,
             nodes,

@@ -46,7 +46,7 @@ pub struct Applications {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The action's name as written in a timeline.
-    pub verb: &'static str,
+    pub action: &'static str,
     /// The change.
     pub begin: consul::Control,
     /// The change that undoes it when the event's duration ends.

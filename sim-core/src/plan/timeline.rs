@@ -396,7 +396,7 @@ pub enum NetworkChange {
 
 impl AppAction {
     /// Returns the action's name as written in a timeline.
-    pub const fn verb(&self) -> &'static str {
+    pub const fn action_name(&self) -> &'static str {
         match self {
             Self::Broadcast { .. } => "broadcast",
             Self::Send { .. } => "send",

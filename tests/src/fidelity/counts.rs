@@ -48,7 +48,7 @@ impl Watch for MembershipEvents {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Swim(event) => self.on_swim(context, event),
-            watch::Event::Script { action: verb, slots, .. } => match verb {
+            watch::Event::Script { action, slots, .. } => match action {
                 "partition" => {
                     self.began.get_or_insert(context.now);
                 }

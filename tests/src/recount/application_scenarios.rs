@@ -4,7 +4,7 @@ use proptest::{collection::vec, prelude::*, sample::select};
 use wavetank::Scenario;
 
 use super::random_scenarios::{
-    ANY_NODES, DURATION, FAILURES, LATEST, LATEST_FAILURE, RUNNING_NODES, VERBS, entry, network,
+    ACTIONS, ANY_NODES, DURATION, FAILURES, LATEST, LATEST_FAILURE, RUNNING_NODES, entry, network,
 };
 
 /// An application in a scenario.
@@ -127,7 +127,7 @@ pub fn application(number: usize) -> impl Strategy<Value = Scenario> {
     let own =
         own.prop_map(|(what, at, who)| format!("{{at: {at}ms, {}}}", what.replace("WHO", who)));
     let failure = entry(FAILURES.to_vec(), &RUNNING_NODES, LATEST_FAILURE);
-    let others = vec(entry(VERBS.to_vec(), &ANY_NODES, LATEST), 0..=3);
+    let others = vec(entry(ACTIONS.to_vec(), &ANY_NODES, LATEST), 0..=3);
     let parts = (cluster, select(settings.to_vec()), network(), vec(own, 0..=5), failure, others);
     (parts, any::<u32>()).prop_map(move |((cluster, settings, network, own, failure, others), seed)| {
         let (a, b, start) = cluster;

@@ -178,9 +178,9 @@ impl Changes {
                 self.end_undone(world, slot, recount, |kind| {
                     matches!(kind, NodeChange::Leave | NodeChange::Crash)
                 });
-                let verbs = ["join", "scale", "goes on", "set-config"];
+                let actions = ["join", "scale", "goes on", "set-config"];
                 self.started =
-                    world.entry(slot, &verbs).map(|event| (slot.to_owned(), event.clone()));
+                    world.entry(slot, &actions).map(|event| (slot.to_owned(), event.clone()));
             }
             // A process announces its address after its start.
             "says" => {

@@ -3,7 +3,7 @@
 use proptest::{collection::vec, prelude::*, sample::select};
 use wavetank::Scenario;
 
-use super::random_scenarios::{ANY_NODES, DURATION, FAILURES, LATEST, VERBS, entry, network};
+use super::random_scenarios::{ACTIONS, ANY_NODES, DURATION, FAILURES, LATEST, entry, network};
 
 /// Alternative checks of the service `web`.
 const CHECKS: [&str; 4] = [
@@ -28,7 +28,7 @@ const LOCKS: [&str; 4] = [
 ];
 
 /// Actions on services and locks. `WHO` is a placeholder for a selector of `web` instances.
-const ACTIONS: [&str; 14] = [
+const CONSUL_ACTIONS: [&str; 14] = [
     "fail-service: {service: web, nodes: WHO}",
     "fail-service: {service: web, nodes: WHO, mode: hang}",
     "fail-service: {service: web, nodes: WHO, mode: warn}",
@@ -57,12 +57,13 @@ const OUTAGES: [&str; 4] = [
 pub fn consul() -> impl Strategy<Value = Scenario> {
     let who = select(&["b-0", "b-2", "{group: b, pick: 2}", "{group: b}"][..]);
     // Rounded times make simultaneous events likely.
-    let own =
-        (select(&ACTIONS[..]), who, 0..LATEST / 2500, 0..=12_u32).prop_map(|(what, who, at, n)| {
+    let own = (select(&CONSUL_ACTIONS[..]), who, 0..LATEST / 2500, 0..=12_u32).prop_map(
+        |(what, who, at, n)| {
             let lasts = if n == 0 { String::new() } else { format!("for: {}ms, ", 2500 * n) };
             format!("{{at: {}ms, {lasts}{}}}", 2500 * at, what.replace("WHO", who))
-        });
-    let others = vec(entry([&FAILURES[..], &VERBS].concat(), &ANY_NODES, LATEST), 0..=3);
+        },
+    );
+    let others = vec(entry([&FAILURES[..], &ACTIONS].concat(), &ANY_NODES, LATEST), 0..=3);
     let timeline = (vec(own, 2..=5), others, select(&OUTAGES[..]), 3..30_u32);
     let start =
         select(&["converged", "converged", "joining, join: {via: [a-0], every: 300ms}"][..]);

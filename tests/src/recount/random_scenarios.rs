@@ -37,7 +37,7 @@ pub(super) const ANY_NODES: [&str; 10] = [
 pub(super) const FAILURES: [&str; 5] = ["crash", "host", "restart", "pause", "loss"];
 
 /// Actions that apply to any cluster.
-pub(super) const VERBS: [&str; 23] = [
+pub(super) const ACTIONS: [&str; 23] = [
     "crash",
     "host",
     "restart",
@@ -64,7 +64,7 @@ pub(super) const VERBS: [&str; 23] = [
 ];
 
 /// Actions that require Serf.
-const SERF_VERBS: [&str; 12] = [
+const SERF_ACTIONS: [&str; 12] = [
     "user-event",
     "user-event",
     "query",
@@ -98,10 +98,14 @@ struct Draws {
 /// Clusters have 4 to 13 nodes, with or without Serf, on reliable or unreliable links.
 pub fn random_scenario() -> impl Strategy<Value = Scenario> {
     prop_oneof![2 => Just(true), 1 => Just(false)].prop_flat_map(|serf| {
-        let verbs =
-            if serf { [&VERBS[..], &SERF_VERBS, &SERF_VERBS].concat() } else { VERBS.to_vec() };
+        let actions =
+            if serf {
+[&ACTIONS[..], &SERF_ACTIONS, &SERF_ACTIONS].concat()
+} else {
+ACTIONS.into()
+};
         let failure = entry(FAILURES.to_vec(), &RUNNING_NODES, LATEST_FAILURE);
-        let others = vec(entry(verbs, &ANY_NODES, LATEST), 1..=7);
+        let others = vec(entry(actions, &ANY_NODES, LATEST), 1..=7);
         let parts = (cluster(serf), network(), failure, others, any::<u32>());
         parts.prop_map(|(cluster, network, failure, mut entries, seed)| {
             entries.push(failure);
@@ -198,7 +202,7 @@ pub(super) fn network() -> impl Strategy<Value = String> {
 
 /// Generates an event with one of these actions and selectors, before `latest`.
 pub(super) fn entry(
-    verbs: Vec<&'static str>,
+    actions: Vec<&'static str>,
     whom: &'static [&'static str],
     latest: u32,
 ) -> impl Strategy<Value = (u32, String)> {
@@ -207,16 +211,16 @@ pub(super) fn entry(
     let at = prop_oneof![2 => 0..latest, 1 => (0..latest / 5000).prop_map(|n| n * 5000)];
     let lasts = prop_oneof![3 => 1_000_u32..20_000, 1 => 50_u32..1_000];
     let how = (0_u32..=3, 0_u32..=5);
-    (select(verbs), at, lasts, who(), who(), 1_u32..=40, any::<[bool; 3]>(), how).prop_map(
-        |(verb, at, lasts, who, whom, n, flips, how)| {
+    (select(actions), at, lasts, who(), who(), 1_u32..=40, any::<[bool; 3]>(), how).prop_map(
+        |(action, at, lasts, who, whom, n, flips, how)| {
             let (who, whom) = (who.to_owned(), whom.to_owned());
-            (at, write(verb, &Draws { at, lasts, who, whom, n, flips, how }))
+            (at, write(action, &Draws { at, lasts, who, whom, n, flips, how }))
         },
     )
 }
 
 /// Formats an event in scenario syntax.
-fn write(verb: &str, draws: &Draws) -> String {
+fn write(action: &str, draws: &Draws) -> String {
     let Draws { at, lasts, who, whom, n, flips, how } = draws;
     let (n, lasts) = (*n, *lasts);
     let repeats = match how.1 {
@@ -240,7 +244,7 @@ fn write(verb: &str, draws: &Draws) -> String {
         pick(flips[1], "new", "same"),
         pick(flips[2], "kept", "lost"),
     );
-    match verb {
+    match action {
         "crash" => at_once(format!("crash: {{nodes: {who}}}")),
         "host" => at_once(format!("crash: {{nodes: {who}, kind: host}}")),
         "restart" => at_once(format!(

@@ -202,9 +202,9 @@ impl World {
 
     /// Returns the last timeline event that applied one of these actions to a node at the current
     /// time.
-    pub fn entry(&self, slot: &str, verbs: &[&str]) -> Option<&Line> {
+    pub fn entry(&self, slot: &str, actions: &[&str]) -> Option<&Line> {
         let did = |line: &&Line| {
-            verbs.contains(&line.what()) && line.list("nodes").iter().any(|name| name == slot)
+            actions.contains(&line.what()) && line.list("nodes").iter().any(|name| name == slot)
         };
         self.script.iter().rev().find(did)
     }

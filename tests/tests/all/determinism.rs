@@ -332,9 +332,9 @@ fn packet_loss_does_not_change_latencies() {
 
 /// Records the actions that the timeline runs.
 #[derive(Debug, Default)]
-struct Verbs(Vec<&'static str>);
+struct Actions(Vec<&'static str>);
 
-impl Watch for Verbs {
+impl Watch for Actions {
     fn event(&mut self, _: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Script { action, .. } => self.0.push(action),
@@ -349,8 +349,8 @@ fn simultaneous_events_run_in_the_same_order_each_time() {
     let loss = "at: 10s, every: 10s, for: 5s, loss: 50%";
     let update = "at: 10s, every: 10s, update: {nodes: node-3, meta_bytes: 64}";
     let plan = plan_of("nodes: 6", "latency: 1ms", "36s", &[loss, update]);
-    let verbs = Simulation::run_watched(&plan, 1, Verbs::default()).1.0;
-    assert_eq!(verbs, ["loss", "update", "end"].repeat(3));
+    let actions = Simulation::run_watched(&plan, 1, Actions::default()).1.0;
+    assert_eq!(actions, ["loss", "update", "end"].repeat(3));
 }
 
 /// Checks the `first_difference` helper itself.

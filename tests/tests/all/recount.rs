@@ -184,7 +184,7 @@ fn words(document: &str) -> BTreeSet<&str> {
 #[test]
 fn the_trace_docs_cover_every_line_kind_and_key() {
     let trace = words(include_str!("../../../docs/trace.md"));
-    let verbs = include_str!("../../../docs/scenario-reference.md");
+    let actions = include_str!("../../../docs/scenario-reference.md");
     let campaign = Campaign { scenarios: SCENARIOS, seed: 2 };
     let random = (0..SCENARIOS / 8).map(|number| campaign.scenario(number));
     let random = random.chain([campaign.consul(0)]);
@@ -196,7 +196,7 @@ fn the_trace_docs_cover_every_line_kind_and_key() {
             let kind = line["kind"].as_str().expect("a kind");
             let what = line.get("what").and_then(Value::as_str);
             let told = what.is_none_or(|what| {
-                trace.contains(what) || kind == "script" && verbs.contains(what)
+                trace.contains(what) || kind == "script" && actions.contains(what)
             });
             let missing: Vec<&String> =
                 line.keys().filter(|key| !trace.contains(key.as_str())).collect();

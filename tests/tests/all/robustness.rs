@@ -57,7 +57,7 @@ fn span() -> impl Strategy<Value = (u32, u32)> {
 /// S17).
 fn gentle_fault() -> impl Strategy<Value = String> {
     (span(), who(), 0u8..12, 1u32..=100).prop_map(|((at, lasts), who, kind, n)| {
-        let during = |verb: String| format!("at: {at}ms, for: {lasts}ms, {verb}");
+        let during = |action: String| format!("at: {at}ms, for: {lasts}ms, {action}");
         match kind {
             0 | 1 => format!("at: {at}ms, crash: {{nodes: {who}}}"),
             2 => format!("at: {at}ms, crash: {{nodes: {who}, kind: host}}"),
@@ -77,7 +77,7 @@ fn gentle_fault() -> impl Strategy<Value = String> {
 /// Generates any fault, including those after which the cluster may not converge.
 fn rough_fault() -> impl Strategy<Value = String> {
     let rough = (span(), who(), 0u8..14, 1u32..=100).prop_map(|((at, lasts), who, kind, n)| {
-        let during = |verb: String| format!("at: {at}ms, for: {lasts}ms, {verb}");
+        let during = |action: String| format!("at: {at}ms, for: {lasts}ms, {action}");
         let flip = n % 2 == 0;
         match kind {
             0 => during(format!("pause: {{nodes: {who}}}")),

@@ -159,7 +159,7 @@ fn a_partitioned_agent_is_declared_dead_and_recovers() {
     report.assert("real.deaths", "count >= 2");
     report.assert("real.bandwidth.sent", "avg > 100B/s");
     let agent = &report.runs[0].real_agents.as_ref().unwrap()[0];
-    let split = report.runs[0].happened.iter().find(|h| h.verb == "partition").unwrap().at;
+    let split = report.runs[0].happened.iter().find(|h| h.action == "partition").unwrap().at;
     assert!(agent.suspicions.iter().any(|s| s.refuted_ns > Some(split + 5_000_000_000)));
     let text = report.render(Format::Text, &RenderOptions::default());
     assert!(text.starts_with("t: 20 nodes, ") && text.contains("web (dead)"), "{text}");

@@ -381,8 +381,8 @@ fn a_process_that_first_starts_on_a_slow_node_is_slow() {
 fn a_condition_picks_only_running_nodes() {
     let spares = "groups: [{name: a, nodes: 3}, {name: b, nodes: 9, start: stopped}]";
     for cluster in [spares, "groups: [{name: a, nodes: 3}], start: joining"] {
-        for verb in ["block: {", "loss: {probability: 5%, ", "slow: {service: 1ms, "] {
-            let condition = format!("at: 0s, id: it, {verb}nodes: {{pick: 1}}}}");
+        for action in ["block: {", "loss: {probability: 5%, ", "slow: {service: 1ms, "] {
+            let condition = format!("at: 0s, id: it, {action}nodes: {{pick: 1}}}}");
             let timeline = ["at: 0s, crash: a-0", &condition];
             let plan = plan_of(cluster, "latency: 1ms", "1s", &timeline);
             let picked = |seed| {
@@ -390,7 +390,7 @@ fn a_condition_picks_only_running_nodes() {
                 happened.iter().find(|entry| entry.occurrence == "it").unwrap().nodes[0].clone()
             };
             let all: BTreeSet<String> = (1..=30).map(picked).collect();
-            assert!(all.iter().eq(&["a-1", "a-2"]), "{cluster}, {verb}: {all:?}");
+            assert!(all.iter().eq(&["a-1", "a-2"]), "{cluster}, {action}: {all:?}");
         }
     }
 }

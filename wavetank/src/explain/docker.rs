@@ -114,7 +114,7 @@ pub(super) const KINDS: &[Kind] = &[
 fn stale_endpoints(kind: &Kind, run: &Run, has_stopped: bool) -> Vec<Problem> {
     let stops = |problem: &Problem| {
         run.happened.iter().any(|event| {
-            matches!(event.verb.as_str(), "crash" | "restart" | "rolling-restart")
+            matches!(event.action.as_str(), "crash" | "restart" | "rolling-restart")
                 && event.at == problem.from_ns
                 && event.nodes.iter().any(|node| problem.subject.starts_with(node))
         })

@@ -86,7 +86,7 @@ impl Story {
 
 /// Returns the line for a timeline event that changes a service.
 fn action(plan: &Plan, replayed: &ReplayedEntry) -> Option<String> {
-    let what = match replayed.verb {
+    let what = match replayed.action {
         "fail-service" => "fails",
         "recover-service" => "recovers",
         "deregister-service" => "is deregistered",

@@ -534,13 +534,13 @@ fn a_leave_logs_each_timeout_when_it_expires() {
 
 #[test]
 fn every_graceful_leave_is_logged_and_a_kill_is_not() {
-    let entry = |verb: &str| {
+    let entry = |action: &str| {
         format!(
-            "version: 1\nname: verbs\nduration: 30s\ncluster:\n  preset: serf-lan\n  groups: [{{name: a, nodes: \
-             5}}]\ntimeline: [{{at: 5s, {verb}}}]\n"
+            "version: 1\nname: actions\nduration: 30s\ncluster:\n  preset: serf-lan\n  groups: [{{name: a, nodes: \
+             5}}]\ntimeline: [{{at: 5s, {action}}}]\n"
         )
     };
-    for (verb, leaves) in [
+    for (action, leaves) in [
         ("leave: a-4", true),
         ("rolling-restart: {nodes: a-4, every: 5s, leave: true}", true),
         ("scale: {group: a, to: 3}", true),
@@ -548,10 +548,10 @@ fn every_graceful_leave_is_logged_and_a_kill_is_not() {
         ("restart: a-4", false),
         ("rolling-restart: {nodes: a-4, every: 5s}", false),
     ] {
-        let view = view(&entry(verb), "a-4", 30 * SECOND, Level::Info);
+        let view = view(&entry(action), "a-4", 30 * SECOND, Level::Info);
         for line in [LEAVING, STOPPING, STOPPED] {
             let said = view.log.iter().filter(|l| l.text == line).count();
-            assert_eq!(said, usize::from(leaves), "{verb}: {line}\n{view}");
+            assert_eq!(said, usize::from(leaves), "{action}: {line}\n{view}");
         }
     }
 }

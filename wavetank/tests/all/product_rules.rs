@@ -126,7 +126,7 @@ fn address_of_takes_a_free_address_and_refuses_one_in_use() {
         let timeline = [restart.as_str(), "{at: 6s, crash: node-2}", join];
         let checked = scenario("{nodes: 3}", "10s", &timeline).expect("valid");
         let outcome = Simulation::run(&checked.plan, 1);
-        assert_eq!(outcome.happened.iter().any(|entry| entry.verb == "refused"), is_refused);
+        assert_eq!(outcome.happened.iter().any(|entry| entry.action == "refused"), is_refused);
         let view = OperatorView::new(&checked, 1, Slot(2), 10 * SECOND, Level::Info);
         let has_address = view.members.iter().any(|line| line.starts_with("node-2  10.0.0.2:"));
         assert_eq!((view.is_running, has_address), (!is_refused, !is_refused), "{view}");

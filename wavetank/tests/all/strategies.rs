@@ -84,7 +84,7 @@ fn strategies_generate_every_action_and_both_start_modes() {
     let (bounds, mut seen) = (idle.check().expect("valid").fuzz, BTreeSet::new());
     for _ in 0..300 {
         let made = faults(&bounds, 60_000_000_000).new_tree(&mut runner).expect("faults").current();
-        for verb in [
+        for action in [
             "crash",
             "leave",
             "restart",
@@ -97,8 +97,8 @@ fn strategies_generate_every_action_and_both_start_modes() {
             "block",
             "duplicate",
         ] {
-            if made.entries().any(|e| e.contains(&format!("{verb}: {{"))) {
-                seen.insert(verb);
+            if made.entries().any(|e| e.contains(&format!("{action}: {{"))) {
+                seen.insert(action);
             }
         }
         let cluster = clusters().new_tree(&mut runner).expect("a cluster").current();

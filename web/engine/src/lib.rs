@@ -187,7 +187,7 @@ fn run(text: &str, seed: u64) -> Result<String, String> {
     run.status_timelines.clear();
     let is_update = |occurrence: &str| {
         let id = occurrence.split_once('#').map_or(occurrence, |(id, _)| id);
-        replay.entries.iter().any(|event| event.verb == "update" && event.entry == id)
+        replay.entries.iter().any(|event| event.action == "update" && event.entry == id)
     };
     let updates = curves.iter().filter(|(name, _)| name == "dissemination").map(|(_, curve)| curve);
     let updates: Vec<_> = updates.filter(|curve| is_update(&curve.occurrence)).collect();

@@ -41,7 +41,7 @@ fn outcome(seed: u64, detected: Option<u64>, false_positives: u64) -> Outcome {
         exposure: HOUR * 2,
         happened: vec![outcome::PerformedEntry {
             occurrence: "crash-1".into(),
-            verb: "crash".into(),
+            action: "crash".into(),
             at: 10_000_000_000,
             nodes: vec![format!("a-{seed:02}")],
             count: 1,

@@ -191,11 +191,11 @@ fn partition_deaths_are_shown_next_to_false_positives() {
 #[test]
 fn a_partition_caused_by_a_config_change_is_reported_as_a_problem() {
     let mut run = run_with(&[], &metrics::HEAL, Some(SECOND));
-    for (verb, seen) in [
+    for (action, seen) in [
         ("partition", "no problems found"),
         ("set-config", "warning: 1 partition caused by a config change"),
     ] {
-        run.happened[0].verb = verb.into();
+        run.happened[0].action = action.into();
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
         assert!(text.ends_with(&format!("DONE: no thresholds set; {seen}\n")), "{text}");
@@ -229,7 +229,7 @@ fn flapping_during_a_permanent_partition_is_reported() {
 #[test]
 fn a_rolling_restart_counts_leaves_and_restarts_separately() {
     let mut run = outcome(1, Some(9 * SECOND), 0);
-    run.happened[0].verb = "rolling-restart".into();
+    run.happened[0].action = "rolling-restart".into();
     let sample = |metric, subject: &str, time, value| Sample {
         metric,
         subject: subject.into(),
@@ -268,7 +268,7 @@ fn a_rolling_restart_counts_leaves_and_restarts_separately() {
 #[test]
 fn fast_joins_do_not_hide_slow_convergence() {
     let mut run = run_with(&[], &metrics::DISSEMINATION_T100, Some(SECOND / 4));
-    run.happened[0].verb = "join".into();
+    run.happened[0].action = "join".into();
     for (after, told) in [(SECOND, false), (16 * SECOND, true)] {
         run.samples.truncate(1);
         let sample =
@@ -290,7 +290,7 @@ fn fast_joins_do_not_hide_slow_convergence() {
 fn a_rejoined_member_counts_toward_all_nodes() {
     let mut run = outcome(1, Some(9 * SECOND), 0);
     run.troubles = vec![held("a-02", 62, 40, Some(60), 20)];
-    let join = PerformedEntry { verb: "join".into(), at: 20 * SECOND, ..run.happened[0].clone() };
+    let join = PerformedEntry { action: "join".into(), at: 20 * SECOND, ..run.happened[0].clone() };
     for (back, wanted) in [(None, "by all 62 nodes"), (Some(join), "by 62 nodes")] {
         run.happened.extend(back);
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
@@ -332,9 +332,9 @@ fn the_headline_uses_only_the_samples_of_its_own_metric() {
     let restarts = [0; 3].map(|value| sample(&metrics::DISSEMINATION_T100, "restart-1", value));
     let update = sample(&metrics::DISSEMINATION_T100, "update-1", 2 * SECOND);
     let changes = restarts.into_iter().chain([update]).collect();
-    for verb in ["update", "restart"] {
-        let (occurrence, verb) = (format!("{verb}-1"), verb.to_owned());
-        run.happened.push(PerformedEntry { occurrence, verb, ..run.happened[0].clone() });
+    for action in ["update", "restart"] {
+        let (occurrence, action) = (format!("{action}-1"), action.to_owned());
+        run.happened.push(PerformedEntry { occurrence, action, ..run.happened[0].clone() });
     }
     for (samples, wanted) in
         [(changes, "An update reaches all nodes in 2s."), (crash, "A crash is detected in 6s.")]
@@ -351,7 +351,7 @@ fn a_run_that_ended_early_fails_in_every_format() {
     let event = "more than 2 messages queued at a node on average".into();
     run.happened.push(PerformedEntry {
         occurrence: event,
-        verb: "end".into(),
+        action: "end".into(),
         at: 62 * SECOND,
         nodes: vec![],
         count: 0,
@@ -519,7 +519,7 @@ impl Random {
     }
 
     fn outcome(&mut self, seed: u64) -> Outcome {
-        let verbs = [
+        let actions = [
             "crash",
             "update",
             "join",
@@ -532,12 +532,12 @@ impl Random {
         ];
         let mut out =
             Outcome { seed, simulated: 90 * SECOND, exposure: HOUR, ..Outcome::default() };
-        for verb in verbs {
+        for action in actions {
             if self.below(3) > 0 {
                 let (event, nodes) = (self.name(), vec![self.name()]);
                 out.happened.push(PerformedEntry {
                     occurrence: event,
-                    verb: verb.into(),
+                    action: action.into(),
                     at: SECOND,
                     nodes,
                     count: 1 + self.below(9),

@@ -4,7 +4,7 @@ use wavetank_applications::app::alertmanager::Receiver;
 use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::plan::{Action, Alerts, AppAction, NetworkChange, Selector};
 
-use super::{CHANGE, CONDITION, Verb, VerbReader, WHO};
+use super::{ActionReader, ActionSpec, CHANGE, CONDITION, WHO};
 use crate::{
     config_keys::Layer,
     keys::{DURATION, Key, SHARE, ValueType, keys},
@@ -24,8 +24,8 @@ const NETWORK: &[Key] = keys! {
     "network" default "ingress": ValueType::Text(""), "Network name. All nodes are in `ingress`.";
 };
 
-pub(super) static VERBS: &[Verb] = &[
-    Verb {
+pub(super) static ACTIONS: &[ActionSpec] = &[
+    ActionSpec {
         name: "broadcast",
         help: "Custom application: broadcasts a message to all nodes.",
         duration_error_help: "use `every` to repeat it",
@@ -43,7 +43,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "send",
         help: "Custom application: sends a message directly to other nodes.",
         duration_error_help: "use `every` to repeat it",
@@ -59,7 +59,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.send(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "silence",
         help: "Alertmanager: creates a silence.",
         duration_error_help: "use `every` to create more silences",
@@ -71,7 +71,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.app_message(|bytes| AppAction::Silence { bytes }),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "alert",
         help: "Alertmanager: fires groups of alerts.",
         layer: Layer::Alertmanager,
@@ -88,7 +88,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| Some(v.alert()),
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "receiver",
         help: "Alertmanager: makes the notification receiver slow or unreliable.",
         layer: Layer::Alertmanager,
@@ -99,7 +99,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| Some(v.receiver()),
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "ring-change",
         help: "dskit: updates the instances' own ring entries.",
         duration_error_help: "use `every` to repeat it",
@@ -108,7 +108,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| Some(Action::App { who: v.who()?, what: AppAction::RingChange }),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "forget",
         help: "dskit: removes instances from the ring, like the Forget button on the ring page. If a running node has leftover instances, removes only those.",
         duration_error_help: "a running instance returns to the ring with its next heartbeat",
@@ -117,7 +117,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| Some(Action::App { who: v.who()?, what: AppAction::Forget }),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "start-container",
         help: "Docker: starts a container on each node, joining the network first if needed.",
         layer: Layer::NetworkDb,
@@ -126,7 +126,7 @@ pub(super) static VERBS: &[Verb] = &[
         duration_error_help: "",
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "stop-container",
         help: "Docker: stops each node's oldest container in a network.",
         layer: Layer::NetworkDb,
@@ -142,7 +142,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "join-network",
         help: "Docker: joins nodes to a network.",
         duration_error_help: "use `leave-network`",
@@ -152,7 +152,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.network(NetworkChange::Join),
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "leave-network",
         help: "Docker: removes nodes from a network and stops their containers in it.",
         duration_error_help: "use `join-network`",
@@ -164,7 +164,7 @@ pub(super) static VERBS: &[Verb] = &[
     },
 ];
 
-impl VerbReader<'_> {
+impl ActionReader<'_> {
     /// Reads an action that sends a message of size `bytes`.
     fn app_message(&mut self, what: impl Fn(u32) -> AppAction) -> Option<Action> {
         let (who, bytes) = (self.who(), self.or_default::<u64>("bytes") as u32);

@@ -5,7 +5,7 @@ use wavetank_sim_core::plan::{
     SlotSet, Transport,
 };
 
-use super::{CONDITION, Verb, VerbReader, WHO};
+use super::{ActionReader, ActionSpec, CONDITION, WHO};
 use crate::{
     config_keys::Layer,
     keys::{Key, ValueType, keys},
@@ -30,24 +30,24 @@ pub(crate) const PATH: &[Key] = keys! {
 };
 
 /// Template for a fault in the network, which real agents also experience.
-const NETWORK_FAULT: Verb = Verb { selects_real_agents: true, ..CONDITION };
+const NETWORK_FAULT: ActionSpec = ActionSpec { selects_real_agents: true, ..CONDITION };
 
-pub(super) static VERBS: &[Verb] = &[
-    Verb {
+pub(super) static ACTIONS: &[ActionSpec] = &[
+    ActionSpec {
         name: "delay",
         help: "Delays packets.",
         parameters: &[DELAY, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Delay(faults::delay(fields)))),
         ..NETWORK_FAULT
     },
-    Verb {
+    ActionSpec {
         name: "loss",
         help: "Drops packets.",
         parameters: &[PROBABILITY, LOSS, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Loss(faults::loss(fields)))),
         ..NETWORK_FAULT
     },
-    Verb {
+    ActionSpec {
         name: "duplicate",
         help: "Duplicates packets.",
         parameters: &[PROBABILITY, PATH],
@@ -56,14 +56,14 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..NETWORK_FAULT
     },
-    Verb {
+    ActionSpec {
         name: "reorder",
         help: "Reorders packets.",
         parameters: &[PROBABILITY, REORDER, PATH],
         read: |v| v.fault(|fields| Some(PathFault::Reorder(faults::reorder(fields)))),
         ..NETWORK_FAULT
     },
-    Verb {
+    ActionSpec {
         name: "corrupt",
         help: "Corrupts packets, which the receiver then drops.",
         parameters: &[PROBABILITY, PATH],
@@ -72,14 +72,14 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..NETWORK_FAULT
     },
-    Verb {
+    ActionSpec {
         name: "bandwidth",
         help: "Limits bandwidth, with a bounded queue.",
         parameters: &[BANDWIDTH, PATH],
         read: |v| v.fault(|fields| faults::bandwidth(fields).map(PathFault::Bandwidth)),
         ..NETWORK_FAULT
     },
-    Verb {
+    ActionSpec {
         name: "partition",
         help: "Partitions the network.",
         parameters: &[keys! {
@@ -91,7 +91,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.partition(),
         ..NETWORK_FAULT
     },
-    Verb {
+    ActionSpec {
         name: "block",
         help: "Blocks UDP or TCP traffic on nodes.",
         parameters: &[
@@ -143,7 +143,7 @@ fn is_subset(one: &Selector, other: &Selector) -> bool {
     fixed_slots(other).is_some_and(|all| candidates.is_within(all))
 }
 
-impl<'t> VerbReader<'t> {
+impl<'t> ActionReader<'t> {
     /// Reads a fault and the paths that it applies to.
     fn fault(&mut self, read: fn(&mut Fields<'_>) -> Option<PathFault>) -> Option<Action> {
         let fault = read(&mut self.fields);

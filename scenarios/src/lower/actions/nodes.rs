@@ -9,7 +9,7 @@ use wavetank_sim_core::{
     },
 };
 
-use super::{CHANGE, CONDITION, VIA, Verb, VerbReader, WHO};
+use super::{ActionReader, ActionSpec, CHANGE, CONDITION, VIA, WHO};
 use crate::{
     config_keys::Layer,
     keys::{COUNT, DURATION, FIXED_SELECTOR, Key, SHARE, ValueType, keys},
@@ -34,8 +34,8 @@ const RESTART: &[Key] = keys! {
     "instance_id": ValueType::Word(&["same", "new"]), "dskit: whether the node keeps its ring instance. `new` requires `name: new`, and leaves the old instance in the ring unless it unregisters.";
 };
 
-pub(super) static VERBS: &[Verb] = &[
-    Verb {
+pub(super) static ACTIONS: &[ActionSpec] = &[
+    ActionSpec {
         name: "crash",
         help: "Kills nodes without a graceful leave.",
         duration_error_help: "add a `restart` event to bring the nodes back",
@@ -49,7 +49,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "restart",
         help: "Kills nodes and starts them again.",
         duration_error_help: "use `delay` to set the downtime",
@@ -67,7 +67,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "rolling-restart",
         help: "Restarts nodes in batches.",
         duration_error_help: "use `down` to set the downtime",
@@ -87,7 +87,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.rolling_restart(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "rolling-replace",
         help: "Replaces nodes with stopped ones in batches, as an autoscaling group does.",
         parameters: &[
@@ -105,14 +105,14 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.rolling_replace(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "discovery-outage",
         help: "Makes the DNS lookups fail by which nodes find their peers, in `retry_join`, dskit and Alertmanager.",
         parameters: &[WHO],
         read: |v| Some(Action::DiscoveryOutage { who: v.who()? }),
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "join",
         help: "Starts stopped nodes and joins them to the cluster. Running nodes join again.",
         parameters: &[
@@ -135,7 +135,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "await-join",
         help: "Waits until the real agents in `nodes`, or all of them, have joined. Other events can follow it with `after`.",
         duration_error_help: "use `after` with a `delay` on the next event",
@@ -146,7 +146,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.await_join(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "leave",
         help: "Makes nodes leave gracefully and stop.",
         duration_error_help: "add a `join` event to bring the nodes back",
@@ -175,7 +175,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "force-leave",
         help: "Serf: forces a failed member into the left state.",
         duration_error_help: "add a `join` event to bring the nodes back",
@@ -195,7 +195,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "scale",
         help: "Resizes a group: its first `to` nodes run, joining if needed, and the others leave.",
         parameters: &[keys! {
@@ -205,7 +205,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.scale(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "update",
         help: "Updates node metadata.",
         parameters: &[
@@ -220,7 +220,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "set-config",
         help: "Changes node settings.",
         is_gossiped: false,
@@ -234,14 +234,14 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.set_config(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "pause",
         help: "Freezes nodes. Sends block and incoming messages wait, but timers keep running.",
         parameters: &[WHO],
         read: |v| Some(Action::Pause { who: v.who()? }),
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "disk",
         help: "Slows down or freezes the disks of servers. Raft's heartbeats do not use the disk.",
         parameters: &[
@@ -258,7 +258,7 @@ pub(super) static VERBS: &[Verb] = &[
         },
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "slow",
         help: "Slows down message processing.",
         parameters: &[
@@ -271,7 +271,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.slow(),
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "clock",
         help: "Makes node clocks jump or drift.",
         parameters: &[
@@ -286,7 +286,7 @@ pub(super) static VERBS: &[Verb] = &[
     },
 ];
 
-impl VerbReader<'_> {
+impl ActionReader<'_> {
     /// Reads the node whose name or address a joining process reuses.
     fn other_node(&mut self, key: &'static str, who: Option<&Selector>) -> Option<Slot> {
         self.fields.read(key, |value| {

@@ -4,7 +4,7 @@ use wavetank_applications::consul::{Control, LockId, ServiceId, ServiceState};
 use wavetank_protocol::time::SECOND;
 use wavetank_sim_core::plan::{Action, Applications, Candidates, Change, Pick, Role, Selector};
 
-use super::{CONDITION, Verb, VerbReader};
+use super::{ActionReader, ActionSpec, CONDITION};
 use crate::{
     keys::{DURATION, Key, ValueType, keys},
     lower::{applications::pause, selector::PickRules},
@@ -22,8 +22,8 @@ const MODE: &[Key] = keys! {
     "mode": ValueType::Word(&["exit", "hang", "warn", "maintenance"]), "`exit` fails probes at once, and `hang` makes them time out. `warn` reports a warning. `maintenance` enables maintenance mode.";
 };
 
-pub(super) const VERBS: &[Verb] = &[
-    Verb {
+pub(super) const ACTIONS: &[ActionSpec] = &[
+    ActionSpec {
         name: "fail-service",
         help: "Makes instances of a service fail. Their agents keep running.",
         parameters: &[INSTANCES, MODE],
@@ -33,7 +33,7 @@ pub(super) const VERBS: &[Verb] = &[
         },
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "recover-service",
         help: "Makes failed instances work again, and registers deregistered ones.",
         duration_error_help: "add a `fail-service` event",
@@ -41,7 +41,7 @@ pub(super) const VERBS: &[Verb] = &[
         read: |v| Some(service_action("recover-service", v.instances()?, ServiceState::Up, None)),
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "deregister-service",
         help: "Deregisters instances of a service from their agents.",
         parameters: &[INSTANCES],
@@ -51,7 +51,7 @@ pub(super) const VERBS: &[Verb] = &[
         },
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "flap-service",
         help: "Makes instances of a service fail and recover repeatedly.",
         parameters: &[
@@ -69,7 +69,7 @@ pub(super) const VERBS: &[Verb] = &[
         },
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "contend",
         help: "Starts processes that try to acquire a lock. After `for`, they release it and exit.",
         parameters: &[LOCK, super::WHO],
@@ -79,12 +79,12 @@ pub(super) const VERBS: &[Verb] = &[
             let (begin, undo) = (Control::Contend(id?, 0), Control::Withdraw(id?, true));
             Some(Action::Control {
                 who: who?,
-                change: Change { verb: "contend", begin, undo, flap: None },
+                change: Change { action: "contend", begin, undo, flap: None },
             })
         },
         ..CONDITION
     },
-    Verb {
+    ActionSpec {
         name: "release-lock",
         help: "Stops processes that hold or wait for a lock. After `for`, they contend again.",
         parameters: &[
@@ -102,8 +102,12 @@ pub(super) const VERBS: &[Verb] = &[
             if let Candidates::Role(Role::Holder(lock), _) = &mut who.candidates {
                 *lock = id;
             }
-            let change =
-                Change { verb: "release-lock", begin, undo: Control::Contend(id?, 0), flap: None };
+            let change = Change {
+                action: "release-lock",
+                begin,
+                undo: Control::Contend(id?, 0),
+                flap: None,
+            };
             Some(Action::Control { who, change })
         },
         ..CONDITION
@@ -111,16 +115,16 @@ pub(super) const VERBS: &[Verb] = &[
 ];
 
 fn service_action(
-    verb: &'static str,
+    action: &'static str,
     (id, who): (ServiceId, Selector),
     state: ServiceState,
     flap: Option<[u64; 2]>,
 ) -> Action {
     let [begin, undo] = [state, ServiceState::Up].map(|state| Control::Service(id, state));
-    Action::Control { who, change: Change { verb, begin, undo, flap } }
+    Action::Control { who, change: Change { action, begin, undo, flap } }
 }
 
-impl<'t> VerbReader<'t> {
+impl<'t> ActionReader<'t> {
     fn applications(&self) -> Option<&'t Applications> {
         Some(&self.scope.cluster?.servers.as_ref()?.applications)
     }

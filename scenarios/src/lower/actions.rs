@@ -1,8 +1,8 @@
 //! Timeline actions and their parameters.
 //!
-//! Each action is a [`Verb`] in one of the submodules' tables. Its reader builds an [`Action`], and
-//! its declaration feeds the schema and the reference. An action is an error if the preset lacks
-//! its layer.
+//! Each action is an [`ActionSpec`] in one of the submodules' tables. Its reader builds an
+//! [`Action`], and its declaration feeds the schema and the reference. An action is an error if the
+//! preset lacks its layer.
 
 mod app;
 mod consul;
@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The declaration and reader of a timeline action.
-pub(crate) struct Verb {
+pub(crate) struct ActionSpec {
     pub name: &'static str,
     /// A one-sentence description.
     pub help: &'static str,
@@ -40,7 +40,7 @@ pub(crate) struct Verb {
     pub selects_real_agents: bool,
     /// The action's parameters. [`short_key`] determines which one the shorthand sets.
     pub parameters: Keys,
-    read: fn(&mut VerbReader<'_>) -> Option<Action>,
+    read: fn(&mut ActionReader<'_>) -> Option<Action>,
 }
 
 /// The parts of an event that are resolved after all events are read.
@@ -69,7 +69,7 @@ impl Deferred {
 }
 
 /// Template for a condition: an action that lasts for some time.
-const CONDITION: Verb = Verb {
+const CONDITION: ActionSpec = ActionSpec {
     name: "",
     help: "",
     duration_error_help: "",
@@ -81,7 +81,7 @@ const CONDITION: Verb = Verb {
 };
 
 /// Template for a change that is gossiped.
-const CHANGE: Verb = Verb {
+const CHANGE: ActionSpec = ActionSpec {
     duration_error_help: "add a separate event to undo the change",
     is_gossiped: true,
     ..CONDITION
@@ -95,17 +95,19 @@ const VIA: &[Key] = keys! {
 };
 
 /// Returns all actions.
-pub(crate) fn all() -> impl Iterator<Item = &'static Verb> + Clone {
-    [nodes::VERBS, paths::VERBS, serf::VERBS, app::VERBS, consul::VERBS].into_iter().flatten()
+pub(crate) fn all() -> impl Iterator<Item = &'static ActionSpec> + Clone {
+    [nodes::ACTIONS, paths::ACTIONS, serf::ACTIONS, app::ACTIONS, consul::ACTIONS]
+        .into_iter()
+        .flatten()
 }
 
 /// Returns the action with this name, if any.
-pub(crate) fn get(name: &str) -> Option<&'static Verb> {
+pub(crate) fn get(name: &str) -> Option<&'static ActionSpec> {
     all().find(|v| v.name == name)
 }
 
 /// A reader for an action's parameters.
-struct VerbReader<'t> {
+struct ActionReader<'t> {
     fields: Fields<'t>,
     scope: &'t SelectorScope<'t>,
     deferred: Deferred,
@@ -114,13 +116,13 @@ struct VerbReader<'t> {
 /// Reads an event's action. `given` is the action's value, with the span of its key.
 pub(crate) fn read(
     given: &Value<'_>,
-    verb: &Verb,
+    spec: &ActionSpec,
     scope: &SelectorScope<'_>,
 ) -> Option<((Action, Deferred), ResolvedValue)> {
-    if let Some((product, help)) = given.cx.missing_layer(verb.layer) {
+    if let Some((product, help)) = given.cx.missing_layer(spec.layer) {
         return given.reject(format!("this action requires {product}"), help);
     }
-    let node = match short_key(verb, &given.node.kind) {
+    let node = match short_key(spec, &given.node.kind) {
         Some(key) => &given.node.clone().nested_under(key),
         None => given.node,
     };
@@ -129,19 +131,19 @@ pub(crate) fn read(
         NodeKind::Map(_) => given.with(node),
         _ => return given.with(node).expected("a map of parameters"),
     };
-    let fields = Fields::new(whole, verb.parameters);
-    let mut reading = VerbReader { fields, scope, deferred: Deferred::default() };
-    let action = (verb.read)(&mut reading);
-    let VerbReader { fields, deferred, .. } = reading;
+    let fields = Fields::new(whole, spec.parameters);
+    let mut reading = ActionReader { fields, scope, deferred: Deferred::default() };
+    let action = (spec.read)(&mut reading);
+    let ActionReader { fields, deferred, .. } = reading;
     let resolved = fields
-        .close_with_help(|key| selector_key_help(scope, key).or_else(|| rate_help(verb, key)));
+        .close_with_help(|key| selector_key_help(scope, key).or_else(|| rate_help(spec, key)));
     Some(((action?, deferred), resolved))
 }
 
 /// Returns the parameter that a shorthand sets: `crash: a-03` means `crash: {nodes: a-03}`, and
 /// `loss: 5%` means `loss: {probability: 5%}`.
-pub(crate) fn short_key(verb: &Verb, given: &NodeKind) -> Option<&'static str> {
-    let mut parameters = verb.parameters.iter().copied().flatten().map(|key| key.name);
+pub(crate) fn short_key(spec: &ActionSpec, given: &NodeKind) -> Option<&'static str> {
+    let mut parameters = spec.parameters.iter().copied().flatten().map(|key| key.name);
     let has = |wanted: &str| parameters.clone().any(|name| name == wanted);
     // `partition: [{zone: west}, rest]`
     let is_side = |item: &Node| item.text().is_none_or(|name| name == "rest");
@@ -162,8 +164,8 @@ fn selector_key_help(scope: &SelectorScope<'_>, key: &str) -> Option<String> {
 }
 
 /// Returns help for a `rate` key on actions that express message rates differently.
-fn rate_help(verb: &Verb, key: &str) -> Option<String> {
-    let how = match (key, verb.name) {
+fn rate_help(spec: &ActionSpec, key: &str) -> Option<String> {
+    let how = match (key, spec.name) {
         ("rate", "broadcast" | "send" | "silence") => "`every: 100ms` next to `at`",
         ("rate", "alert") => "`groups: 600, over: 1m`",
         _ => return None,
@@ -171,7 +173,7 @@ fn rate_help(verb: &Verb, key: &str) -> Option<String> {
     Some(format!("for 10 per second, use {how}"))
 }
 
-impl VerbReader<'_> {
+impl ActionReader<'_> {
     /// Reads a parameter, falling back to its default.
     fn or_default<T: Scalar>(&mut self, key: &'static str) -> T {
         self.fields.or_default(key)

@@ -12,7 +12,7 @@ use wavetank_sim_core::plan::{
     Action, Answer, Candidates, Group, KeyOperation, Pick, Query, Selector, SerfAction,
 };
 
-use super::{CHANGE, Verb, VerbReader, WHO};
+use super::{ActionReader, ActionSpec, CHANGE, WHO};
 use crate::{
     config_keys::{ConfigKey, ConfigValue, Layer},
     keys::{DURATION, DURATION_OR_RANGE, FIXED_SELECTOR, Key, Keys, ValueType, keys},
@@ -44,8 +44,8 @@ pub(crate) const ANSWER: Keys = &[
     keys! { "after" default "0s": DURATION_OR_RANGE, "Handler run time, or `{from, to}` for a random time. An agent runs its handlers sequentially."; },
 ];
 
-pub(super) static VERBS: &[Verb] = &[
-    Verb {
+pub(super) static ACTIONS: &[ActionSpec] = &[
+    ActionSpec {
         name: "user-event",
         help: "Serf: broadcasts a user event.",
         duration_error_help: "use `every` to repeat it",
@@ -59,7 +59,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.user_event(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "query",
         help: "Serf: sends a query.",
         duration_error_help: "use `timeout` to set how long to wait for responses",
@@ -81,7 +81,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.query(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "set-tags",
         help: "Serf: changes node tags.",
         layer: Layer::Serf,
@@ -95,7 +95,7 @@ pub(super) static VERBS: &[Verb] = &[
         read: |v| v.set_tags(),
         ..CHANGE
     },
-    Verb {
+    ActionSpec {
         name: "rotate-key",
         help: "Serf: runs a keyring operation across the cluster.",
         layer: Layer::Serf,
@@ -124,7 +124,7 @@ const INTERNAL_PREFIX: &str = "_serf_";
 /// The only internal query that an application may send.
 const PING: &str = "_serf_ping";
 
-impl VerbReader<'_> {
+impl ActionReader<'_> {
     fn user_event(&mut self) -> Option<Action> {
         let who = self.who();
         let name = self.event_name();

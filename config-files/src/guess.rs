@@ -227,11 +227,11 @@ fn sets_at_the_top(text: &str, keys: &[&str]) -> bool {
 
 /// Removes line comments. This also truncates URLs, which is harmless here.
 fn without_comments(text: &str) -> String {
-    let cut = |line: &str| {
+    let without_comment = |line: &str| {
         let end = ["#", "//"].iter().filter_map(|mark| line.find(mark)).min();
         line[..end.unwrap_or(line.len())].to_owned() + "\n"
     };
-    text.lines().map(cut).collect()
+    text.lines().map(without_comment).collect()
 }
 
 /// Collapses spaces, removes quotes, and rewrites JSON block openings in HCL style.

@@ -460,8 +460,8 @@ impl Parser<'_> {
         let blanks = |line: &&str| line.len() - line.trim_start_matches([' ', '\t']).len();
         let filled = lines.iter().filter(|l| indented && !l.trim().is_empty());
         let strip = filled.map(|line| blanks(&&**line)).min();
-        let cut = |line: &str| line.get(strip.unwrap_or(0)..).unwrap_or("").to_owned() + "\n";
-        Ok(lines.into_iter().map(cut).collect())
+        let unindent = |line: &str| line.get(strip.unwrap_or(0)..).unwrap_or("").to_owned() + "\n";
+        Ok(lines.into_iter().map(unindent).collect())
     }
 }
 

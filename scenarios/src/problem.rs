@@ -105,7 +105,7 @@ fn line_at(text: &str, at: usize) -> (usize, &str) {
     let at = floor_char_boundary(text, at);
     let start = text[..at].rfind('\n').map_or(0, |i| i + 1);
     let end = text[at..].find('\n').map_or(text.len(), |i| at + i);
-    cut_line(text[start..end].trim_end_matches('\r'), start, at)
+    truncate_line(text[start..end].trim_end_matches('\r'), start, at)
 }
 
 /// Returns the nearest character boundary at or before byte `at`.
@@ -119,7 +119,7 @@ pub(crate) fn floor_char_boundary(text: &str, mut at: usize) -> usize {
 
 /// Truncates a long line, which starts at byte `start`, around byte `at`. Returns the new start
 /// offset and text.
-fn cut_line(line: &str, start: usize, at: usize) -> (usize, &str) {
+fn truncate_line(line: &str, start: usize, at: usize) -> (usize, &str) {
     if line.len() <= MAX_LINE_BYTES {
         return (start, line);
     }

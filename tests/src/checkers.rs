@@ -34,7 +34,7 @@ pub struct ObservedCounts {
     /// UDP packets dropped by lossy links or full queues.
     pub lost: u64,
     /// UDP packets dropped by partitions or blocks.
-    pub cut: u64,
+    pub blocked: u64,
     /// UDP packets sent to an address with no process.
     pub unheard: u64,
     /// Probes started.
@@ -201,7 +201,7 @@ impl Watch for HistoryChecker {
                 self.check_time(context.now);
                 match why {
                     None => self.counts.unheard += 1,
-                    Some(DropReason::Cut) => self.counts.cut += 1,
+                    Some(DropReason::Blocked) => self.counts.blocked += 1,
                     Some(_) => self.counts.lost += 1,
                 }
                 self.kinds.insert(format!("packet lost: {why:?}"));
@@ -278,7 +278,7 @@ impl HistoryChecker {
 pub fn check_counters(outcome: &Outcome, seen: &ObservedCounts) -> Result<(), String> {
     for (metric, seen) in [
         ("packets.sent", seen.sent),
-        ("packets.cut", seen.cut),
+        ("packets.cut", seen.blocked),
         ("packets.unheard", seen.unheard),
         ("probes.sent", seen.probes),
         ("probes.failed", seen.failed),

@@ -31,7 +31,7 @@ export class Acts {
         onclick: () => {
           const place = this.names.indexOf(this.member.value);
           if (place < 0) adds("partition")();
-          else this.cut(Math.max(1, place));
+          else this.partition(Math.max(1, place));
         },
       }, "Partition here"),
       more,
@@ -80,7 +80,7 @@ export class Acts {
   }
 
   /** Partitions the cluster between the node at index `place` and the previous node. */
-  cut(place) {
+  partition(place) {
     // Select whole groups by name, so that the event stays valid when the cluster is resized.
     let first = 0;
     const before = [];

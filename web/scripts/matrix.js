@@ -14,11 +14,11 @@ const LINE = 12;
 const MARK = 3, LETTERED_MARK = 6;
 
 export class Matrix {
-  /** `pick(observer, subject)` is called when a cell is hovered or selected. The optional `cut(place)` is called with the
+  /** `pick(observer, subject)` is called when a cell is hovered or selected. The optional `partition(place)` is called with the
    *  index of the first node after a drawn line. */
-  constructor({ pick, cut }) {
+  constructor({ pick, partition }) {
     this.pick = pick;
-    this.cut = cut;
+    this.partition = partition;
     this.chosen = null;
     this.line = null;
     /** The servers' slots and current roles. */
@@ -167,7 +167,7 @@ export class Matrix {
   moved(event) {
     if (!this.views) return;
     const { cell, border } = this.under(event);
-    if (this.from && this.cut && Math.abs(event.clientX - this.from.clientX) > LINE) {
+    if (this.from && this.partition && Math.abs(event.clientX - this.from.clientX) > LINE) {
       this.canvas.setPointerCapture(event.pointerId);
       this.line = border;
       this.draw();
@@ -179,7 +179,7 @@ export class Matrix {
   released(event) {
     const { line } = this;
     this.from = this.line = null;
-    if (line) this.cut(line);
+    if (line) this.partition(line);
     else if (this.views) this.choose(this.under(event).cell);
   }
 

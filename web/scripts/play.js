@@ -43,7 +43,7 @@ class Page {
     const tools = make("div", { class: "row", role: "group", "aria-label": "Add an event at the current time" });
     this.updates = new Updates();
     this.player = new Player(find("player"), {
-      cut: (place) => this.acts.cut(place),
+      partition: (place) => this.acts.partition(place),
       chosen: (place) => this.acts.choose(place),
       moved: (seconds) => this.updates.goto(seconds),
       tools: make("div", {}, tools, this.updates.root),

@@ -15,14 +15,14 @@ const PLAYTIME = 24;
 const LEGEND = { alive: "alive", suspect: "suspect", dead: "dead", unknown: "unknown or removed", frozen: "paused", down: "not running" };
 
 export class Player {
-  /** Builds the player inside `root`. `cut(place)` is called when the user draws a line across the matrix, and
+  /** Builds the player inside `root`. `partition(place)` is called when the user draws a line across the matrix, and
    *  `chosen(place)` when the user selects a node, and `moved(seconds)` when the playback time changes. `tools` is
    *  placed above the matrix. */
-  constructor(root, { cut, chosen = () => {}, moved = () => {}, tools = "" } = {}) {
+  constructor(root, { partition, chosen = () => {}, moved = () => {}, tools = "" } = {}) {
     this.onChosen = chosen;
     this.onMoved = moved;
     this.timeline = new Timeline((seconds) => { this.pause(); this.goto(seconds); });
-    this.matrix = new Matrix({ cut, pick: (observer, subject, chosen) => this.tell(observer, subject, chosen) });
+    this.matrix = new Matrix({ partition, pick: (observer, subject, chosen) => this.tell(observer, subject, chosen) });
     this.messages = new Messages();
     this.roles = new Roles();
     this.locks = new Locks();

@@ -390,10 +390,10 @@ proptest! {
 
     /// No input makes the parser panic, and no error shows a secret.
     #[test]
-    fn malformed_input_does_not_leak_secrets(cut in 0usize..200, junk in "[ -~\n]{0,12}") {
+    fn malformed_input_does_not_leak_secrets(len in 0usize..200, junk in "[ -~\n]{0,12}") {
         let text = "gossip_lan { gossip_nodes = 4 } encrypt = \"CANARY\" # x\nacl { tokens { agent = \"CANARY\" } } server = true";
-        let cut = cut.min(text.len());
-        let broken = format!("{junk} {} {junk}", &text[..cut]);
+        let len = len.min(text.len());
+        let broken = format!("{junk} {} {junk}", &text[..len]);
         let shown = problems(CONSUL, &[("file", &broken)]);
         prop_assert!(!shown.contains("CANARY"), "{}", shown);
         let file = File { name: "file", text: &broken };

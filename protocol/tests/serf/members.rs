@@ -177,11 +177,11 @@ fn surprise_05_a_rejoin_sends_no_intent_and_replays_old_events() {
 fn surprise_05_a_reconnect_sends_no_intent() {
     let mut pool = Pool::converged(&quiet(), 2, 2, 0);
     pool.fire_event(1, "deploy");
-    pool.cut.insert((0, 1));
+    pool.blocked.insert((0, 1));
     pool.report_dead(0, 1, 1);
     pool.run_until(29 * SECOND);
     assert_eq!(pool.status(0, 1), Status::Failed);
-    pool.cut.clear();
+    pool.blocked.clear();
     pool.run_until(31 * SECOND);
     assert!(pool.events(0).any(|e| *e == Event::Reconnected { success: true }));
     assert_eq!(pool.status_and_ltime(0, 1), (Status::Alive, 1), "the intent must not be renewed");

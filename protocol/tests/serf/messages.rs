@@ -141,12 +141,12 @@ fn surprise_11_a_query_always_runs_until_its_timeout() {
 fn surprise_11_a_node_that_receives_a_query_late_responds_too_late() {
     let mut pool = Pool::converged(&quiet(), 2, 2, 0);
     let params = pool.query_params(0, Some(3 * SECOND));
-    pool.cut.insert((0, 1));
+    pool.blocked.insert((0, 1));
     let (ltime, id) = pool.ask(0, params);
     let [user] = pool.queued(0, QueueName::Query)[..] else { panic!("expected one query") };
     pool.deliver();
     pool.run_until(2 * SECOND);
-    pool.cut.clear();
+    pool.blocked.clear();
     pool.receive_packet(1, &[Message::user(user)]);
     pool.run_until(10 * SECOND);
     // Three seconds is within the receiver's own 3.2s timeout, which starts when it receives the

@@ -109,7 +109,7 @@ pub struct Pool {
     /// Whether [`Self::run_until`] leaves sent messages in the outboxes instead of delivering them.
     pub holds_sent: bool,
     /// Pairs that cannot reach each other, in either direction.
-    pub cut: BTreeSet<(u32, u32)>,
+    pub blocked: BTreeSet<(u32, u32)>,
     /// The dialer and its token for each stream. Streams are numbered from 1.
     streams: Vec<(u32, u32)>,
     /// The dialed node for each dialer and token, until the dialer sends its message.
@@ -189,7 +189,7 @@ impl Pool {
             member_tables: Some(PushPullStates::default()),
             agents: BTreeMap::new(),
             holds_sent: false,
-            cut: BTreeSet::new(),
+            blocked: BTreeSet::new(),
             streams: Vec::new(),
             dialled: BTreeMap::new(),
         }
@@ -533,8 +533,8 @@ impl Pool {
     // ---- Delivery and time.
 
     fn reaches(&self, a: u32, b: u32) -> bool {
-        let cut = self.cut.contains(&(a, b)) || self.cut.contains(&(b, a));
-        self.agents.contains_key(&b) && !cut
+        let is_blocked = self.blocked.contains(&(a, b)) || self.blocked.contains(&(b, a));
+        self.agents.contains_key(&b) && !is_blocked
     }
 
     /// Delivers all sent messages, including any replies.

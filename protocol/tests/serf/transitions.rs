@@ -200,7 +200,7 @@ fn a_flap_is_a_failure_of_less_than_a_minute() {
     for (after, flap) in [(59, true), (60, false), (61, false)] {
         let mut pool = holding(Status::Alive);
         pool.report_dead(0, X, 1);
-        pool.cut.insert((0, X));
+        pool.blocked.insert((0, X));
         pool.run_for(after * SECOND);
         pool.report_alive(0, X, 2);
         let flaps = |e: &&Event| matches!(e, Event::Flap { .. });

@@ -79,13 +79,13 @@ fn suspicion_range(plan: &Plan, running: u32) -> Option<(Nanos, Nanos)> {
 /// Returns the duration of the only partition. Returns `None` if other events or an overlapping
 /// repeat could extend it.
 fn only_partition_duration(plan: &Plan) -> Option<Nanos> {
-    let can_cut = |entry: &&Entry| match &entry.action {
+    let can_partition = |entry: &&Entry| match &entry.action {
         Action::Partition { .. } | Action::Block { .. } => true,
         Action::Fault { fault: PathFault::Loss(loss), .. } => mean_loss(loss) >= 1.0,
         _ => false,
     };
-    let cuts: Vec<&Entry> = plan.timeline.iter().filter(can_cut).collect();
-    let [Entry { action: Action::Partition { .. }, duration, repeat, .. }] = cuts[..] else {
+    let partitions: Vec<&Entry> = plan.timeline.iter().filter(can_partition).collect();
+    let [Entry { action: Action::Partition { .. }, duration, repeat, .. }] = partitions[..] else {
         return None;
     };
     let is_apart = match repeat.map(|repeat| repeat.every) {

@@ -13,7 +13,7 @@ pub(crate) const FLAPPING_INPUTS: [&Metric; 4] = [
     &metrics::RESURRECTIONS,
     &metrics::FALSE_POSITIVES_RECORDS,
     &metrics::STALE_DEATHS,
-    &metrics::PACKETS_CUT,
+    &metrics::PACKETS_BLOCKED,
 ];
 
 impl Report {

@@ -185,14 +185,14 @@ fn dskit_probes_use_tcp_so_a_udp_only_fault_gets_a_warning() {
 
 #[test]
 fn a_partition_between_a_group_and_its_subset_gets_a_warning() {
-    let cut = |groups: &str| {
+    let partition = |groups: &str| {
         warnings("nodes: 5", &format!("{{at: 1s, partition: {{groups: {groups}}}}}"))
     };
     for groups in ["[node-1, all]", "[{pick: 2}, all]", "[all, {pick: 2}]"] {
-        assert!(cut(groups).contains("partition has no effect"), "{groups}");
+        assert!(partition(groups).contains("partition has no effect"), "{groups}");
     }
     for groups in ["[node-1, rest]", "[[node-1, node-2], [node-2, node-3]]"] {
-        assert_eq!(cut(groups), "");
+        assert_eq!(partition(groups), "");
     }
 }
 

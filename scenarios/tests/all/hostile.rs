@@ -153,13 +153,13 @@ proptest! {
     fn a_corrupted_scenario_does_not_panic(
         builtin in prop::sample::select(library::list()),
         at in any::<prop::sample::Index>(),
-        cut in 0usize..20,
+        removed in 0usize..20,
         piece in prop::sample::select(PIECES),
         nodes in prop::option::of(any::<u32>()),
     ) {
         let chars: Vec<char> = builtin.text.chars().collect();
         let at = at.index(chars.len());
-        let end = (at + cut).min(chars.len());
+        let end = (at + removed).min(chars.len());
         let text: String =
             chars[..at].iter().copied().chain(piece.chars()).chain(chars[end..].iter().copied()).collect();
         check_survives(&text, &Overrides { nodes, ..Overrides::default() });

@@ -175,9 +175,9 @@ impl Simulation<'_> {
         let all = Slot::all(self.lan.delegates.len());
         let serves = |slot: &Slot| self.lan.app(*slot).is_some() && !forgotten.contains(slot);
         let mut slots: Vec<Slot> = all.clone().filter(serves).collect();
-        let has_cuts = net.has_cuts();
+        let has_partitions = net.has_partitions();
         slots.sort_by_cached_key(|&slot| {
-            let is_reached = |other: &Slot| has_cuts && net.can_exchange(slot, *other);
+            let is_reached = |other: &Slot| has_partitions && net.can_exchange(slot, *other);
             (hosts[slot.index()].is_frozen(), Reverse(all.clone().filter(is_reached).count()))
         });
         slots

@@ -170,7 +170,7 @@ counters! {
     packets_lost: PACKETS_LOST "packets.lost" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
         "lost packets" "UDP packets dropped by packet loss, corruption or a full link queue" }
-    packets_cut: PACKETS_CUT "packets.cut" {
+    packets_blocked: PACKETS_BLOCKED "packets.cut" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
         "blocked packets" "UDP packets dropped by a partition or a block" }
     packets_unheard: PACKETS_UNHEARD "packets.unheard" {

@@ -62,9 +62,9 @@ pub struct ConditionId(pub(super) u32);
 /// A condition's rules for an ordered pair of slots, as bit flags.
 pub(super) type Rules = u8;
 /// UDP traffic is blocked.
-pub(super) const CUT_UDP: Rules = 1;
+pub(super) const BLOCK_UDP: Rules = 1;
 /// TCP traffic is blocked.
-pub(super) const CUT_TCP: Rules = 2;
+pub(super) const BLOCK_TCP: Rules = 2;
 /// The fault applies in the forward direction (`from` to `to`).
 const FORWARD: Rules = 4;
 /// The fault applies in the reverse direction (`to` to `from`).
@@ -73,7 +73,7 @@ const BACKWARD: Rules = 8;
 pub(super) const FAULTY: Rules = FORWARD | BACKWARD;
 /// New TCP connections are blocked in this direction. Connections opened by the other side still
 /// work.
-pub(super) const CUT_DIALS: Rules = 16;
+pub(super) const BLOCK_DIALS: Rules = 16;
 
 /// A compiled condition.
 #[derive(Clone, Debug)]
@@ -159,7 +159,7 @@ impl ActiveCondition {
 
     /// Returns whether the condition drops all datagrams for a pair of slots with the given rules.
     fn stops_by(&self, rules: Rules) -> bool {
-        rules & CUT_UDP != 0 || self.loses_all(rules)
+        rules & BLOCK_UDP != 0 || self.loses_all(rules)
     }
 
     /// Returns whether the condition loses every datagram and TCP segment for a pair of slots with
@@ -172,12 +172,12 @@ impl ActiveCondition {
     /// Returns whether the condition lets a slot open a TCP connection to another slot.
     pub(super) fn allows_stream(&self, dialler: Slot, to: Slot) -> bool {
         let (there, back) = (self.rules(dialler, to), self.rules(to, dialler));
-        (there | back) & CUT_TCP == 0 && there & CUT_DIALS == 0
+        (there | back) & BLOCK_TCP == 0 && there & BLOCK_DIALS == 0
     }
 
     /// Returns whether the condition blocks TCP for any pair of slots.
     pub(super) fn can_stop_streams(&self) -> bool {
-        self.rules.iter().any(|rules| rules & (CUT_TCP | CUT_DIALS) != 0)
+        self.rules.iter().any(|rules| rules & (BLOCK_TCP | BLOCK_DIALS) != 0)
     }
 
     /// Returns whether the condition drops all datagrams for any pair of slots.
@@ -213,16 +213,16 @@ fn rules(condition: &Condition, from: &Membership, to: &Membership) -> Rules {
         }
         Condition::Partition { direction, streams_open, .. } => {
             let apart = !from.is_empty() && !to.is_empty() && from.is_disjoint(to);
-            let cut = apart
+            let is_blocked = apart
                 && match direction {
                     Direction::Both => true,
                     Direction::To => to.contains(&0),
                     Direction::From => from.contains(&0),
                 };
-            match (cut, streams_open) {
+            match (is_blocked, streams_open) {
                 (false, _) => 0,
-                (true, true) => CUT_UDP,
-                (true, false) => CUT_UDP | CUT_TCP,
+                (true, true) => BLOCK_UDP,
+                (true, false) => BLOCK_UDP | BLOCK_TCP,
             }
         }
         Condition::Block { transport, direction, .. } => {
@@ -230,11 +230,11 @@ fn rules(condition: &Condition, from: &Membership, to: &Membership) -> Rules {
             let out = from.contains(&0) && *direction != Direction::To;
             // A firewall blocks ports, and only the listening end of a TCP connection has a known
             // port.
-            let tcp = if *direction == Direction::Both { CUT_TCP } else { CUT_DIALS };
+            let tcp = if *direction == Direction::Both { BLOCK_TCP } else { BLOCK_DIALS };
             match transport {
                 _ if !into && !out => 0,
-                None => CUT_UDP | tcp,
-                Some(Transport::Udp) => CUT_UDP,
+                None => BLOCK_UDP | tcp,
+                Some(Transport::Udp) => BLOCK_UDP,
                 Some(Transport::Tcp) => tcp,
             }
         }

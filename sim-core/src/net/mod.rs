@@ -47,7 +47,7 @@ pub use condition::{Condition, ConditionId};
 pub use stream::Leg;
 pub use topology::{Edge, Zone};
 
-use condition::{ActiveCondition, CUT_UDP, FAULTY};
+use condition::{ActiveCondition, BLOCK_UDP, FAULTY};
 use impairment::DatagramFate;
 use packet_rng::{PacketRng, RngPurpose};
 use topology::{Link, Route, Topology};
@@ -69,7 +69,7 @@ pub enum DropReason {
     /// Dropped because a rate limiter's queue or a slow process's socket buffer was full.
     QueueFull,
     /// Dropped by a partition or a block.
-    Cut,
+    Blocked,
 }
 
 /// The result of sending a datagram.
@@ -190,11 +190,11 @@ impl Net {
         let fragments = bytes.div_ceil(link.mtu).max(1);
         let mut fate = DatagramFate::default();
         link.impairment.apply(from, seq, fragments, &mut fate);
-        let (mut cut_by, mut longest_delay) = (None, fate.extra_delay);
+        let (mut blocked_by, mut longest_delay) = (None, fate.extra_delay);
         self.culprit = None;
         for condition in &mut self.conditions {
             let rules = condition.rules(from, to);
-            cut_by = cut_by.or((rules & CUT_UDP != 0).then_some(condition.entry));
+            blocked_by = blocked_by.or((rules & BLOCK_UDP != 0).then_some(condition.entry));
             if let Some(fault) = condition.fault.as_mut().filter(|_| rules & FAULTY != 0) {
                 let before = fate;
                 fault.impairment.apply(from, seq, fragments, &mut fate);
@@ -206,9 +206,9 @@ impl Net {
                 }
             }
         }
-        if cut_by.is_some() {
-            self.culprit = cut_by;
-            return Delivery::Lost(DropReason::Cut);
+        if blocked_by.is_some() {
+            self.culprit = blocked_by;
+            return Delivery::Lost(DropReason::Blocked);
         }
         if fate.lost {
             return Delivery::Lost(DropReason::Loss);
@@ -333,7 +333,7 @@ impl Net {
     }
 
     /// Returns whether any pair of slots is unable to exchange datagrams.
-    pub fn has_cuts(&self) -> bool {
+    pub fn has_partitions(&self) -> bool {
         self.has_dead_link() || self.conditions.iter().any(ActiveCondition::can_stop)
     }
 

@@ -28,7 +28,7 @@ use wavetank_protocol::{Nanos, Time, rng::Probability, time::SECOND};
 
 use super::{
     LOOPBACK, Net,
-    condition::{CUT_TCP, FAULTY},
+    condition::{BLOCK_TCP, FAULTY},
     packet_rng::{PacketRng, RngPurpose},
 };
 use crate::Slot;
@@ -96,7 +96,7 @@ impl Net {
         latency = latency.saturating_add(link.impairment.stream_delay(from, seq));
         for condition in &mut self.conditions {
             let rules = condition.rules(from, to);
-            if rules & CUT_TCP != 0 {
+            if rules & BLOCK_TCP != 0 {
                 return None;
             }
             if let Some(fault) = condition.fault.as_mut().filter(|_| rules & FAULTY != 0) {
@@ -125,9 +125,9 @@ impl Net {
     /// after `lost` earlier attempts were lost. Returns `None` if the path is open or the host
     /// gives up.
     pub fn syn_retry_delay(&self, from: Slot, to: Slot, lost: u32) -> Option<Nanos> {
-        let is_cut = !self.can_stream(from, to) || !self.can_exchange(from, to);
+        let is_blocked = !self.can_stream(from, to) || !self.can_exchange(from, to);
         let waited = |count| backoff_time(self.streams.syn_rto, count);
-        (is_cut && lost < SYN_RETRIES).then(|| waited(lost + 1) - waited(lost))
+        (is_blocked && lost < SYN_RETRIES).then(|| waited(lost + 1) - waited(lost))
     }
 }
 

@@ -79,7 +79,7 @@ impl Coverage {
         deadline: Deadline,
         origin: Option<Slot>,
         waiting: SlotBits,
-        cuts: &Reachability,
+        reach: &Reachability,
     ) -> Self {
         let mut coverage = Self {
             origin,
@@ -91,20 +91,22 @@ impl Coverage {
             log: Vec::new(),
             next_logged: 1,
         };
-        if let Some(origin) = origin.filter(|_| cuts.has_cuts()) {
-            coverage.do_not_await(origin, cuts);
-            coverage.update_partitions(cuts, now);
+        if let Some(origin) = origin.filter(|_| reach.has_partitions()) {
+            coverage.do_not_await(origin, reach);
+            coverage.update_partitions(reach, now);
         }
         coverage
     }
 
     /// Makes [`Self::is_known`] ignore the recipients that are partitioned from a slot.
-    pub fn do_not_await(&mut self, slot: Slot, cuts: &Reachability) {
-        if !cuts.has_cuts() {
+    pub fn do_not_await(&mut self, slot: Slot, reach: &Reachability) {
+        if !reach.has_partitions() {
             return;
         }
         self.not_awaited = self.reached.empty_like();
-        for other in self.recipients.waiting().iter().filter(|&other| cuts.is_cut(other, slot)) {
+        for other in
+            self.recipients.waiting().iter().filter(|&other| reach.is_partitioned(other, slot))
+        {
             self.not_awaited.insert(other);
         }
     }
@@ -145,9 +147,9 @@ impl Coverage {
     }
 
     /// Updates which recipients are partitioned from the message, after reachability changes.
-    pub fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
+    pub fn update_partitions(&mut self, reach: &Reachability, now: Time) {
         let Some(origin) = self.origin else { return };
-        self.recipients.update_partitions(self.reached.iter().chain([origin]), cuts, now);
+        self.recipients.update_partitions(self.reached.iter().chain([origin]), reach, now);
         self.blocked_changed();
     }
 

@@ -55,7 +55,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             Event::Accused { member, incarnation, after } => {
                 let (began, least) = (now.saturating_sub(after), cluster.probe_timeout(slot));
                 let subject = cluster.slot_of[member.index()];
-                if !self.reachability.was_cut_since(slot, subject, began, now, least) {
+                if !self.reachability.was_partitioned_since(slot, subject, began, now, least) {
                     self.accusations.add(member, incarnation, now);
                 }
             }
@@ -101,8 +101,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
             self.own_record_changed(slot, member, new, cluster);
             // A process announces itself on startup. Its name may belong to another slot.
             if self.levels.processes.since(slot) == now && cluster.slot_of[member.index()] == slot {
-                let cuts = &self.reachability;
-                self.delegates.each_mut().for_each(|m| m.started(slot, member, now, cuts));
+                let reach = &self.reachability;
+                self.delegates.each_mut().for_each(|m| m.started(slot, member, now, reach));
             }
             self.check_convergence(now);
             return;
@@ -172,11 +172,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
         new: MemberState,
         cluster: &ClusterRef<'_>,
     ) {
-        let (processes, cuts) = (&self.levels.processes, &self.reachability);
+        let (processes, reach) = (&self.levels.processes, &self.reachability);
         self.convergence.set_attributes(member, new.attributes, || {
             let others = Slot::all(cluster.hosts.len())
                 .filter(|&s| processes.is_active(s) && cluster.member(s) != member)
-                .filter(|&s| cuts.cluster_of(s) == cuts.cluster_of(slot));
+                .filter(|&s| reach.cluster_of(s) == reach.cluster_of(slot));
             let held = others.filter_map(|other| cluster.member_state(other, member));
             held.filter(|b| !b.status.is_dead_or_left() && b.attributes == new.attributes).count()
                 as u32
@@ -217,20 +217,21 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let since = suspected.map_or(now, |(.., since)| since);
         // A past partition explains the death only if it covered at least half of the time since
         // the suspicion started.
-        let cut = self.reachability.is_cut(observer, subject);
-        let cut_duration = self.reachability.cut_duration(observer, subject, since, now);
-        let cut_explains_it = cut || cut_duration > 0 && 2 * cut_duration >= now - since;
+        let is_partitioned = self.reachability.is_partitioned(observer, subject);
+        let partition_duration =
+            self.reachability.partition_duration(observer, subject, since, now);
+        let is_excused =
+            is_partitioned || partition_duration > 0 && 2 * partition_duration >= now - since;
         // The previous process may have had the same incarnation. Its failed probes count only for
         // suspicions that predate the current process.
         let started = self.levels.processes.since(subject);
-        let began =
-            (!cut_explains_it).then(|| self.declarations.since(member, from).unwrap_or(now));
+        let began = (!is_excused).then(|| self.declarations.since(member, from).unwrap_or(now));
         let is_accused = |&began: &Time| {
             let accused_since = if began > started { started } else { Time::ZERO };
             self.accusations.contains(member, new.incarnation, accused_since)
         };
         let Some(suspicion_began) = began.filter(is_accused) else {
-            if cut {
+            if is_partitioned {
                 let opens = self.partition_deaths.add_observer(member, observer, now, slots);
                 self.counts.partition_deaths += u64::from(opens);
             } else {

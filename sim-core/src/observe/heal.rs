@@ -35,26 +35,26 @@ fn is_alive(state: Option<MemberState>) -> bool {
 }
 
 impl Heal {
-    /// Starts a measurement, or returns `None` if the last change to `cuts` reconnected none of
+    /// Starts a measurement, or returns `None` if the last change to `reach` reconnected none of
     /// these members. `state(observer, subject)` returns the observer's current record of the
     /// subject.
     pub fn new(
         occurrence: Occurrence,
         began: Time,
         members: SlotBits,
-        cuts: &Reachability,
+        reach: &Reachability,
         state: impl Fn(Slot, Slot) -> Option<MemberState>,
     ) -> Option<Self> {
-        let (epoch, pairs, unhealed_pairs, healed_at) = (cuts.epoch(), 0, 0, None);
+        let (epoch, pairs, unhealed_pairs, healed_at) = (reach.epoch(), 0, 0, None);
         let mut heal = Self { occurrence, began, epoch, members, pairs, unhealed_pairs, healed_at };
-        heal.count_pairs(cuts, state, began);
+        heal.count_pairs(reach, state, began);
         heal.has_pairs().then_some(heal)
     }
 
     /// Recounts the pairs, excluding any that have been partitioned again.
     pub fn count_pairs(
         &mut self,
-        cuts: &Reachability,
+        reach: &Reachability,
         state: impl Fn(Slot, Slot) -> Option<MemberState>,
         now: Time,
     ) {
@@ -64,11 +64,11 @@ impl Heal {
         // visited. There are few such pairs when one rack is isolated from thousands of nodes.
         let mut by_sides: BTreeMap<_, Vec<Slot>> = BTreeMap::new();
         for slot in self.members.iter() {
-            by_sides.entry(cuts.sides_since(epoch, slot)).or_default().push(slot);
+            by_sides.entry(reach.sides_since(epoch, slot)).or_default().push(slot);
         }
         for these in by_sides.values() {
             for others in
-                by_sides.values().filter(|others| cuts.are_reconnected(epoch, these[0], others[0]))
+                by_sides.values().filter(|others| reach.are_reconnected(epoch, these[0], others[0]))
             {
                 for &one in these {
                     for &other in others.iter().filter(|&&other| other != one) {
@@ -83,9 +83,9 @@ impl Heal {
         }
     }
 
-    fn was_cut(&self, a: Slot, b: Slot, cuts: &Reachability) -> bool {
+    fn was_partitioned(&self, a: Slot, b: Slot, reach: &Reachability) -> bool {
         let both = a != b && self.members.contains(a) && self.members.contains(b);
-        both && cuts.are_reconnected(self.epoch, a, b)
+        both && reach.are_reconnected(self.epoch, a, b)
     }
 
     fn check_healed(&mut self, now: Time) {
@@ -101,10 +101,10 @@ impl Heal {
         subject: Slot,
         old: Option<MemberState>,
         new: Option<MemberState>,
-        cuts: &Reachability,
+        reach: &Reachability,
         now: Time,
     ) {
-        if self.healed_at.is_some() || !self.was_cut(observer, subject, cuts) {
+        if self.healed_at.is_some() || !self.was_partitioned(observer, subject, reach) {
             return;
         }
         match (is_alive(old), is_alive(new)) {
@@ -119,15 +119,15 @@ impl Heal {
     pub fn exclude(
         &mut self,
         slot: Slot,
-        cuts: &Reachability,
+        reach: &Reachability,
         state: impl Fn(Slot, Slot) -> Option<MemberState>,
         now: Time,
     ) {
         if self.healed_at.is_some() || !self.members.contains(slot) {
             return;
         }
-        let cut = |&other: &Slot| self.was_cut(slot, other, cuts);
-        let others: Vec<Slot> = self.members.iter().filter(cut).collect();
+        let is_partitioned = |&other: &Slot| self.was_partitioned(slot, other, reach);
+        let others: Vec<Slot> = self.members.iter().filter(is_partitioned).collect();
         for other in others {
             self.pairs -= 2;
             self.unhealed_pairs -= u64::from(!is_alive(state(slot, other)));

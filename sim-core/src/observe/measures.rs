@@ -24,7 +24,7 @@ pub trait Measures: Debug {
     }
 
     /// Called when a process starts on a slot, unless it uses the name of another slot's member.
-    fn started(&mut self, _slot: Slot, _member: MemberId, _now: Time, _cuts: &Reachability) {}
+    fn started(&mut self, _slot: Slot, _member: MemberId, _now: Time, _reach: &Reachability) {}
 
     /// Called when the process named `member` stops.
     fn stopped(&mut self, _slot: Slot, _member: MemberId, _now: Time) {}
@@ -32,11 +32,17 @@ pub trait Measures: Debug {
     /// Called when reachability changes because a partition started or ended.
     /// `Reachability::are_reconnected` reports which slots were reconnected. `ended` is the name of
     /// the occurrence whose condition just ended, or is empty.
-    fn cuts_changed(&mut self, _ended: &str, _cuts: &Reachability, _cluster: &ClusterRef<'_>) {}
+    fn partitions_changed(
+        &mut self,
+        _ended: &str,
+        _reach: &Reachability,
+        _cluster: &ClusterRef<'_>,
+    ) {
+    }
 
     /// Called when reachability changes because a process that relays between other nodes started
     /// or stopped.
-    fn relays_changed(&mut self, _cuts: &Reachability, _now: Time) {}
+    fn relays_changed(&mut self, _reach: &Reachability, _now: Time) {}
 
     /// Drains the timeline events whose messages have reached all intended recipients.
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {

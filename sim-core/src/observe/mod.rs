@@ -480,7 +480,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
     ) -> Option<&SideMap> {
         self.reachability.update(cluster, &self.levels.processes)?;
         let name = ended.map_or_else(String::new, |occurrence| self.occurrence_name(occurrence));
-        self.delegates.each_mut().for_each(|m| m.cuts_changed(&name, &self.reachability, cluster));
+        self.delegates
+            .each_mut()
+            .for_each(|m| m.partitions_changed(&name, &self.reachability, cluster));
         self.update_partitions(cluster.now);
         self.interrupt_heals(cluster);
         if let Some(occurrence) = ended {
@@ -637,16 +639,16 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 waiting.remove(other);
             }
         }
-        let (now, cuts) = (cluster.now, &self.reachability);
-        if !scripted && cuts.has_cuts() {
+        let (now, reach) = (cluster.now, &self.reachability);
+        if !scripted && reach.has_partitions() {
             // Refutations create no expectations and are timed only on their side of a partition.
-            waiting.retain(|other| !cuts.is_cut(other, slot));
+            waiting.retain(|other| !reach.is_partitioned(other, slot));
         }
-        if starts && cuts.has_cuts() {
+        if starts && reach.has_partitions() {
             // Across a partition, a record of the previous process is not a delivery.
             let has_record =
                 |other| kind.is_known_by(cluster.member_state(other, member), cluster.interner);
-            waiting.retain(|other| !(cuts.is_cut(other, slot) && has_record(other)));
+            waiting.retain(|other| !(reach.is_partitioned(other, slot) && has_record(other)));
         }
         let is_down = matches!(kind, ChangeKind::Crashed | ChangeKind::Left);
         let is_news_to_all = self.levels.processes.all_active()
@@ -659,14 +661,14 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let coverage = match kind {
             ChangeKind::Crashed => {
                 let deadline = self.detection_deadline(&waiting, cluster);
-                let mut coverage = Coverage::new(now, deadline, None, waiting, cuts);
-                coverage.do_not_await(slot, cuts);
+                let mut coverage = Coverage::new(now, deadline, None, waiting, reach);
+                coverage.do_not_await(slot, reach);
                 coverage
             }
             ChangeKind::Left | ChangeKind::Alive { .. } | ChangeKind::Refuted { .. } => {
                 let deadline =
                     self.gossip_deadline(slot, cluster.config(slot).retransmit_mult, cluster);
-                Coverage::new(now, deadline, Some(slot), waiting, cuts)
+                Coverage::new(now, deadline, Some(slot), waiting, reach)
             }
         };
         let (index_in_entry, wants_curve) =
@@ -789,13 +791,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Returns the nodes that should receive what a slot sends now: the other running members of its
     /// cluster.
     pub(crate) fn receivers(&self, slot: Slot, cluster: &ClusterRef<'_>) -> SlotBits {
-        let cuts = &self.reachability;
+        let reach = &self.reachability;
         let mut receivers = self.levels.processes.running_before(cluster.now);
         receivers.remove(slot);
-        if self.has_duplicate_names || cuts.has_separate_clusters() {
+        if self.has_duplicate_names || reach.has_separate_clusters() {
             receivers.retain(|other| {
                 cluster.member(other) != cluster.member(slot)
-                    && cuts.cluster_of(other) == cuts.cluster_of(slot)
+                    && reach.cluster_of(other) == reach.cluster_of(slot)
             });
         }
         receivers

@@ -37,14 +37,14 @@ struct Epoch {
     /// Number of running nodes, by side.
     running: Vec<u32>,
     /// The pairs of sides that are partitioned from each other.
-    cut: Arc<Pairs>,
+    partitioned: Arc<Pairs>,
 }
 
 /// The slots that are partitioned from every holder of a message, within one epoch.
 #[derive(Clone, Debug)]
 pub struct Isolation {
     sides: Arc<SideMap>,
-    cut: Arc<Pairs>,
+    partitioned: Arc<Pairs>,
     /// Number of holders, by side.
     holders: Vec<u32>,
     /// The sides that are partitioned from all holders.
@@ -69,8 +69,10 @@ impl Isolation {
     /// Recomputes the isolated sides. Returns whether they changed.
     fn update(&mut self) -> bool {
         let mut isolated: FixedBitSet = (0..self.holders.len()).collect();
-        for (cut, _) in self.cut.0.iter().zip(&self.holders).filter(|(_, count)| **count > 0) {
-            isolated.intersect_with(cut);
+        for (partitioned, _) in
+            self.partitioned.0.iter().zip(&self.holders).filter(|(_, count)| **count > 0)
+        {
+            isolated.intersect_with(partitioned);
         }
         std::mem::replace(&mut self.isolated, isolated) != self.isolated
     }
@@ -206,32 +208,33 @@ impl Epoch {
                 running[sides.side(slot)] += 1;
             }
         }
-        let mut epoch = Self { from, sides, running, cut: Arc::default() };
-        epoch.cut = Arc::new(epoch.cuts());
+        let mut epoch = Self { from, sides, running, partitioned: Arc::default() };
+        epoch.partitioned = Arc::new(epoch.partitioned_pairs());
         epoch
     }
 
     /// Returns the pairs of sides that are connected neither directly nor through a third side with
     /// a running node.
-    fn cuts(&self) -> Pairs {
+    fn partitioned_pairs(&self) -> Pairs {
         let connected = &self.sides.connected.0;
         let running: FixedBitSet =
             (0..connected.len()).filter(|&side| self.running[side] > 0).collect();
-        let mut cut = Pairs::new(connected.len());
+        let mut partitioned = Pairs::new(connected.len());
         for (a, direct) in connected.iter().enumerate() {
             let relays = direct & &running;
             // The two sides are not connected, so neither can act as the relay.
             for b in (a..connected.len()).filter(|&b| !direct.contains(b)) {
                 if relays.is_disjoint(&connected[b]) {
-                    cut.insert(a, b);
+                    partitioned.insert(a, b);
                 }
             }
         }
-        cut
+        partitioned
     }
 
-    fn is_cut(&self, a: Slot, b: Slot) -> bool {
-        !self.cut.0.is_empty() && self.cut.contains(self.sides.side(a), self.sides.side(b))
+    fn is_partitioned(&self, a: Slot, b: Slot) -> bool {
+        !self.partitioned.0.is_empty()
+            && self.partitioned.contains(self.sides.side(a), self.sides.side(b))
     }
 }
 
@@ -262,11 +265,13 @@ impl Reachability {
     /// Returns the slots that are partitioned from all of these `holders`, or `None` if there are no
     /// partitions.
     pub fn isolation(&self, holders: impl Iterator<Item = Slot>) -> Option<Box<Isolation>> {
-        let Epoch { sides, cut, .. } = Some(self.current()).filter(|_| self.has_cuts())?;
-        let mut counts = vec![0; cut.0.len()];
+        let Epoch { sides, partitioned, .. } =
+            Some(self.current()).filter(|_| self.has_partitions())?;
+        let mut counts = vec![0; partitioned.0.len()];
         holders.for_each(|slot| counts[sides.side(slot)] += 1);
-        let (sides, cut, isolated) = (Arc::clone(sides), Arc::clone(cut), FixedBitSet::new());
-        let mut isolation = Isolation { sides, cut, holders: counts, isolated };
+        let (sides, partitioned, isolated) =
+            (Arc::clone(sides), Arc::clone(partitioned), FixedBitSet::new());
+        let mut isolation = Isolation { sides, partitioned, holders: counts, isolated };
         isolation.update();
         Some(Box::new(isolation))
     }
@@ -296,9 +301,9 @@ impl Reachability {
         let before = last.running[side] > 0;
         last.running[side] = last.running[side].wrapping_add_signed(running);
         if before != (last.running[side] > 0) {
-            let cut = Arc::new(last.cuts());
-            if cut != last.cut {
-                let next = Epoch { from: now, cut, ..last.clone() };
+            let partitioned = Arc::new(last.partitioned_pairs());
+            if partitioned != last.partitioned {
+                let next = Epoch { from: now, partitioned, ..last.clone() };
                 self.epochs.push(next);
                 return true;
             }
@@ -308,37 +313,44 @@ impl Reachability {
 
     /// Returns whether there are sides, and so whether any slots may be partitioned.
     #[inline]
-    pub fn has_cuts(&self) -> bool {
-        !self.current().cut.0.is_empty()
+    pub fn has_partitions(&self) -> bool {
+        !self.current().partitioned.0.is_empty()
     }
 
     /// Returns whether two slots are partitioned from each other.
     #[inline]
-    pub fn is_cut(&self, a: Slot, b: Slot) -> bool {
-        self.current().is_cut(a, b)
+    pub fn is_partitioned(&self, a: Slot, b: Slot) -> bool {
+        self.current().is_partitioned(a, b)
     }
 
     /// Returns whether a partition lasting at least `least` separated two slots at any time since
     /// `since`. An ongoing partition is measured up to `now`.
-    pub fn was_cut_since(&self, a: Slot, b: Slot, since: Time, now: Time, least: Nanos) -> bool {
-        if self.epochs.len() == 1 && !self.has_cuts() {
+    pub fn was_partitioned_since(
+        &self,
+        a: Slot,
+        b: Slot,
+        since: Time,
+        now: Time,
+        least: Nanos,
+    ) -> bool {
+        if self.epochs.len() == 1 && !self.has_partitions() {
             return false;
         }
-        // Walk backward from the latest epoch. `cut_end` is the end of the partition that the epoch
-        // belongs to.
-        let (mut epoch_end, mut cut_end) = (now, None);
+        // Walk backward from the latest epoch. `partition_end` is the end of the partition that the
+        // epoch belongs to.
+        let (mut epoch_end, mut partition_end) = (now, None);
         for epoch in self.epochs.iter().rev() {
-            if epoch.is_cut(a, b) {
-                if cut_end.is_none() && epoch_end < since {
+            if epoch.is_partitioned(a, b) {
+                if partition_end.is_none() && epoch_end < since {
                     return false;
                 }
-                if *cut_end.get_or_insert(epoch_end) - epoch.from >= least {
+                if *partition_end.get_or_insert(epoch_end) - epoch.from >= least {
                     return true;
                 }
             } else if epoch.from <= since {
                 return false;
             } else {
-                cut_end = None;
+                partition_end = None;
             }
             epoch_end = epoch.from;
         }
@@ -346,10 +358,10 @@ impl Reachability {
     }
 
     /// Returns the total time that two slots have been partitioned since `since`.
-    pub fn cut_duration(&self, a: Slot, b: Slot, since: Time, now: Time) -> Nanos {
+    pub fn partition_duration(&self, a: Slot, b: Slot, since: Time, now: Time) -> Nanos {
         let (mut epoch_end, mut sum) = (now, 0);
         for epoch in self.epochs.iter().rev() {
-            if epoch.is_cut(a, b) {
+            if epoch.is_partitioned(a, b) {
                 sum += epoch_end.saturating_since(epoch.from.max(since));
             }
             if epoch.from <= since {
@@ -362,7 +374,7 @@ impl Reachability {
 
     /// Returns whether a partition separates two of these slots that belong to the same cluster.
     pub fn separates(&self, slots: impl Iterator<Item = Slot>) -> bool {
-        if !self.has_cuts() {
+        if !self.has_partitions() {
             return false;
         }
         // Two slots per cluster and side are enough to represent all pairs.
@@ -373,7 +385,8 @@ impl Reachability {
             *count += 1;
             if *count <= 2 {
                 let same_cluster = |other| self.cluster_of(other) == self.cluster_of(slot);
-                if representatives.iter().any(|&o| same_cluster(o) && self.is_cut(o, slot)) {
+                if representatives.iter().any(|&o| same_cluster(o) && self.is_partitioned(o, slot))
+                {
                     return true;
                 }
                 representatives.push(slot);
@@ -404,8 +417,8 @@ impl Reachability {
     pub fn are_reconnected(&self, epoch: usize, a: Slot, b: Slot) -> bool {
         epoch > 0
             && self.cluster_of(a) == self.cluster_of(b)
-            && self.epochs[epoch - 1].is_cut(a, b)
-            && self.epochs[epoch..].iter().all(|epoch| !epoch.is_cut(a, b))
+            && self.epochs[epoch - 1].is_partitioned(a, b)
+            && self.epochs[epoch..].iter().all(|epoch| !epoch.is_partitioned(a, b))
     }
 }
 
@@ -421,20 +434,28 @@ mod tests {
             pairs.insert(a, b);
         }
         let sides = Arc::new(SideMap { by_slot: vec![0, 1, 2, 3], connected: pairs });
-        let mut epoch = Epoch { from, sides, running: runs.to_vec(), cut: Arc::default() };
-        epoch.cut = Arc::new(epoch.cuts());
+        let mut epoch = Epoch { from, sides, running: runs.to_vec(), partitioned: Arc::default() };
+        epoch.partitioned = Arc::new(epoch.partitioned_pairs());
         epoch
     }
 
     #[test]
     fn a_running_third_node_connects_two_others() {
         let open = [(0, 1), (1, 2), (2, 3)];
-        let cut = |runs| {
-            epoch(Time::ZERO, &open, runs).cut.iter().filter(|(a, b)| a != b).collect::<Vec<_>>()
+        let partitioned = |runs| {
+            epoch(Time::ZERO, &open, runs)
+                .partitioned
+                .iter()
+                .filter(|(a, b)| a != b)
+                .collect::<Vec<_>>()
         };
-        assert_eq!(cut([1; 4]), [(0, 3)], "a path through two intermediate nodes must not count");
         assert_eq!(
-            cut([1, 0, 1, 1]),
+            partitioned([1; 4]),
+            [(0, 3)],
+            "a path through two intermediate nodes must not count"
+        );
+        assert_eq!(
+            partitioned([1, 0, 1, 1]),
             [(0, 2), (0, 3)],
             "a stopped node must not connect other nodes"
         );
@@ -446,14 +467,14 @@ mod tests {
             epochs: vec![epoch(Time::ZERO, &[(0, 1), (1, 2), (2, 3)], [1; 4])],
             ..Default::default()
         };
-        assert!(!reach.is_cut(Slot(0), Slot(2)) && reach.separates(Slot::all(4)));
+        assert!(!reach.is_partitioned(Slot(0), Slot(2)) && reach.separates(Slot::all(4)));
         assert!(reach.add_processes(Slot(1), -1, Time(50)));
-        assert!(reach.is_cut(Slot(0), Slot(2)));
+        assert!(reach.is_partitioned(Slot(0), Slot(2)));
         assert!(
             reach.add_processes(Slot(1), 1, Time(70)) && !reach.add_processes(Slot(1), 1, Time(80))
         );
         let joined = |a, b| reach.are_reconnected(reach.epoch(), Slot(a), Slot(b));
-        assert!(!reach.is_cut(Slot(0), Slot(2)) && joined(0, 2) && !joined(0, 3));
+        assert!(!reach.is_partitioned(Slot(0), Slot(2)) && joined(0, 2) && !joined(0, 3));
     }
 
     #[test]
@@ -464,15 +485,17 @@ mod tests {
             epochs: epochs.map(|(from, open)| epoch(Time(from), open, [1; 4])).into(),
             ..Default::default()
         };
-        let since =
-            |since, least| reach.was_cut_since(Slot(0), Slot(1), Time(since), Time(200), least);
+        let since = |since, least| {
+            reach.was_partitioned_since(Slot(0), Slot(1), Time(since), Time(200), least)
+        };
         assert!(
             since(120, 60) && !since(120, 61),
             "the duration must be measured from the start of the partition"
         );
         assert!(since(159, 60) && !since(161, 1) && since(0, 60));
-        let was_cut = |least| reach.was_cut_since(Slot(1), Slot(2), Time::ZERO, Time(200), least);
-        assert!(was_cut(30) && !was_cut(31));
+        let was_partitioned =
+            |least| reach.was_partitioned_since(Slot(1), Slot(2), Time::ZERO, Time(200), least);
+        assert!(was_partitioned(30) && !was_partitioned(31));
     }
 
     #[test]
@@ -483,7 +506,8 @@ mod tests {
             epochs: epochs.map(|(from, open)| epoch(Time(from), open, [1; 4])).into(),
             ..Default::default()
         };
-        let cut = |since| reach.cut_duration(Slot(0), Slot(1), Time(since), Time(200));
-        assert_eq!([0, 110, 140, 170, 200].map(cut), [70, 60, 40, 30, 0]);
+        let partitioned =
+            |since| reach.partition_duration(Slot(0), Slot(1), Time(since), Time(200));
+        assert_eq!([0, 110, 140, 170, 200].map(partitioned), [70, 60, 40, 30, 0]);
     }
 }

@@ -84,10 +84,10 @@ impl Recipients {
     pub fn update_partitions(
         &mut self,
         holders: impl Iterator<Item = Slot>,
-        cuts: &Reachability,
+        reach: &Reachability,
         now: Time,
     ) {
-        self.isolation = cuts.isolation(holders);
+        self.isolation = reach.isolation(holders);
         self.update_blocked(now);
     }
 

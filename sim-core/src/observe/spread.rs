@@ -175,8 +175,8 @@ impl<K: SpreadKey> Spreads<K> {
     }
 
     /// Updates which nodes a partition separates from the open messages.
-    pub fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
-        self.open.iter_mut().flatten().for_each(|s| s.coverage.update_partitions(cuts, now));
+    pub fn update_partitions(&mut self, reach: &Reachability, now: Time) {
+        self.open.iter_mut().flatten().for_each(|s| s.coverage.update_partitions(reach, now));
     }
 
     /// Discards the measurement of a message that a slot just tried to send but its own node

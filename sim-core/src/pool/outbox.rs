@@ -224,7 +224,7 @@ impl Kernel {
                 let leg = self.next_leg_seq(slot);
                 let data = Leg::Data(len.into());
                 let arrives = self.net.send_leg(self.now + after, slot, target, leg, data);
-                arrives.map_or(Delivery::Lost(DropReason::Cut), |at| Delivery::Arrives {
+                arrives.map_or(Delivery::Lost(DropReason::Blocked), |at| Delivery::Arrives {
                     at,
                     duplicate: None,
                 })
@@ -246,7 +246,7 @@ impl Kernel {
     #[cold]
     fn record_loss(&mut self, slot: Slot, target: Slot, words: &[u64], why: DropReason) {
         match why {
-            DropReason::Cut => self.metrics.counts.packets_cut += 1,
+            DropReason::Blocked => self.metrics.counts.packets_blocked += 1,
             DropReason::Loss | DropReason::Corrupt | DropReason::QueueFull => {
                 self.metrics.counts.packets_lost += 1;
             }
@@ -312,7 +312,7 @@ impl Kernel {
         };
         let by_dialler = matches!(flight, Flight::Attempt | Flight::Request);
         let (from, to) = if by_dialler { (c.from, c.to) } else { (c.to, c.from) };
-        let is_resent = flight == Flight::Attempt && c.cut_attempts > 0;
+        let is_resent = flight == Flight::Attempt && c.blocked_attempts > 0;
         match flight {
             Flight::Attempt if is_resent => {}
             Flight::Attempt => self.record_effect(from, EffectKind::Stream, 0, to.into()),
@@ -328,7 +328,7 @@ impl Kernel {
         // If a partition drops the attempt, the dialer's host retransmits it.
         let timeout = match flight {
             Flight::Attempt if arrives.is_none() => {
-                self.net.syn_retry_delay(from, to, c.cut_attempts)
+                self.net.syn_retry_delay(from, to, c.blocked_attempts)
             }
             _ => None,
         };
@@ -341,7 +341,7 @@ impl Kernel {
         if let Some(connection) = self.connections.get(id) {
             // If the message never arrives, the dialer's deadline ends the connection.
             connection.flight = next.map(|_| flight);
-            connection.cut_attempts += u32::from(timeout.is_some());
+            connection.blocked_attempts += u32::from(timeout.is_some());
         }
         if flight != Flight::Accepted && !is_resent {
             self.log_stream(from, to, what, c.kind, len);

@@ -57,7 +57,7 @@ pub struct Connection {
     /// The message in flight, if any.
     pub flight: Option<Flight>,
     /// Number of connection attempts dropped by a partition.
-    pub cut_attempts: u32,
+    pub blocked_attempts: u32,
     /// The message that is in flight or waiting for the connection to be accepted, and its length
     /// in bytes.
     pub message: Option<(StreamMessage, u64)>,

@@ -24,7 +24,7 @@ const CLUSTERS: u64 = 5;
 /// The partition's start time, relative to the first node's start. It was not recorded, so it is
 /// inferred from the first join after the partition: a reconnect attempt at 30s times out after
 /// 10s, and the next attempt follows 30s later.
-const CUT: &str = "{from: 8s, to: 10s}";
+const PARTITION_START: &str = "{from: 8s, to: 10s}";
 
 /// Simulates a 60s partition into two halves of 16 nodes, using the Serf library over the same
 /// transport as the memberlist cases.
@@ -35,7 +35,7 @@ fn partition(replicate_count: u64) -> Vec<Row> {
         .replace("memberlist-lan", "serf-lan")
         .replace("  meta_bytes: 8\n", "");
     let plan = plan(&format!(
-        "{head}duration: 200s\ntimeline:\n  - {{at: {CUT}, for: 60s, partition: {{groups: [[{}], rest]}}}}\n",
+        "{head}duration: 200s\ntimeline:\n  - {{at: {PARTITION_START}, for: 60s, partition: {{groups: [[{}], rest]}}}}\n",
         side.join(", ")
     ));
     let replicate =

@@ -450,10 +450,11 @@ pub fn range_rows(
     of: PartitionStatistic,
 ) -> [Row; 2] {
     let row = |which: &str, measured: f64, end: fn(f64, f64) -> f64| {
-        let end =
-            |cuts: &&[PartitionResult]| cuts.iter().flat_map(of).reduce(end).unwrap_or(f64::NAN);
+        let end = |results: &&[PartitionResult]| {
+            results.iter().flat_map(of).reduce(end).unwrap_or(f64::NAN)
+        };
         let ends = replicates.iter().map(end).collect();
-        let clusters = replicates.first().map_or(0, |cuts| cuts.len());
+        let clusters = replicates.first().map_or(0, |results| results.len());
         Row::from_draws(case, format!("{name}, {which} of {clusters}"), measured, ends)
     };
     [row("min", least, f64::min), row("max", greatest, f64::max)]
@@ -473,31 +474,31 @@ fn partitions(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> 
     if wanted("partition-60s") {
         eprintln!("partition-60s ...");
         let plan = scenario(60, 120);
-        let cuts: Vec<PartitionResult> = (0..replicate_count)
+        let results: Vec<PartitionResult> = (0..replicate_count)
             .into_par_iter()
             .map(|s| run_partition(&plan, s + 1, 60.0))
             .collect();
         let id = "partition-60s";
-        let replicates: Vec<&[PartitionResult]> = cuts.windows(6).collect();
+        let replicates: Vec<&[PartitionResult]> = results.windows(6).collect();
         rows.extend(range_rows(id, "first remote node dead (s)", [7.06, 7.24], &replicates, |c| {
             vec![c.first]
         }));
         let sides = "all remote nodes dead (s)";
         rows.extend(range_rows(id, sides, [17.4, 30.8], &replicates, |c| c.all.to_vec()));
-        let merged = cuts.iter().filter(|c| c.healed.is_some()).count() as f64;
-        let own: f64 = cuts.iter().map(|c| c.own_side).sum();
+        let merged = results.iter().filter(|c| c.healed.is_some()).count() as f64;
+        let own: f64 = results.iter().map(|c| c.own_side).sum();
         rows.push(exact_row(id, "fraction healed", 0.0, merged / replicate_count as f64));
         rows.push(exact_row(id, "same-side nodes marked dead", 0.0, own / replicate_count as f64));
     }
     if wanted("partition-15s") {
         eprintln!("partition-15s ...");
         let plan = scenario(15, 60);
-        let cuts: Vec<PartitionResult> = (0..replicate_count)
+        let results: Vec<PartitionResult> = (0..replicate_count)
             .into_par_iter()
             .map(|s| run_partition(&plan, s + 1, 15.0))
             .collect();
         let id = "partition-15s";
-        let replicates: Vec<&[PartitionResult]> = cuts.windows(8).collect();
+        let replicates: Vec<&[PartitionResult]> = results.windows(8).collect();
         let measures: [(&str, [f64; 2], PartitionStatistic); 3] = [
             ("pairs declared dead", [336.0, 433.0], |c| vec![c.pairs]),
             ("same-side nodes marked dead", [37.0, 104.0], |c| vec![c.own_side]),
@@ -506,7 +507,7 @@ fn partitions(replicate_count: u64, wanted: &impl Fn(&str) -> bool) -> Vec<Row> 
         for (name, range, of) in measures {
             rows.extend(range_rows(id, name, range, &replicates, of));
         }
-        let whole = cuts.iter().filter(|c| c.healed.is_some()).count();
+        let whole = results.iter().filter(|c| c.healed.is_some()).count();
         rows.push(exact_row(id, "fraction healed", 1.0, whole as f64 / replicate_count as f64));
     }
     rows

@@ -17,7 +17,8 @@ pub enum CellKind {
     /// A fixed set of nodes pauses repeatedly.
     Freeze,
     /// Some nodes are partitioned for a while, starting at a random time within a minute.
-    Cut,
+    #[serde(rename = "cut")]
+    Partition,
 }
 
 /// One experiment (a cell of the table). `tests/memberlist/cluster.go` has the same fields.
@@ -91,8 +92,13 @@ pub fn all() -> Vec<(String, Cell)> {
     // With 64 nodes, the first suspicions expire about 200ms after the nodes resume, so the result
     // depends on how soon the refutations are sent.
     let narrow = Cell { picked: 16, times: 14, processors: 1, ..lifeguard.clone() };
-    let cut =
-        Cell { kind: CellKind::Cut, loss: 0.01, latency_us: 500, after_s: 200.0, ..lan.clone() };
+    let partition = Cell {
+        kind: CellKind::Partition,
+        loss: 0.01,
+        latency_us: 500,
+        after_s: 200.0,
+        ..lan.clone()
+    };
     let restart = Cell { kind: CellKind::Restart, times: 4, after_s: 10.0, ..lan };
     let experiments = [
         ("crash", crash.clone()),
@@ -104,8 +110,8 @@ pub fn all() -> Vec<(String, Cell)> {
         ("25% paused for 8s, SWIM", freeze.clone()),
         ("25% paused for 8s, one CPU", Cell { processors: 1, ..freeze }),
         ("25% paused for 8s, Lifeguard", lifeguard),
-        ("33% partitioned for 25s", Cell { for_s: 25.0, ..cut.clone() }),
-        ("33% partitioned for 35s", Cell { for_s: 35.0, ..cut }),
+        ("33% partitioned for 25s", Cell { for_s: 25.0, ..partition.clone() }),
+        ("33% partitioned for 35s", Cell { for_s: 35.0, ..partition }),
         ("restart after 3s", Cell { for_s: 3.0, ..restart.clone() }),
         ("restart after 20s", Cell { for_s: 20.0, ..restart }),
     ];
@@ -113,7 +119,7 @@ pub fn all() -> Vec<(String, Cell)> {
         [24, 48].map(|nodes| {
             let picked = match cell.kind {
                 CellKind::Freeze => nodes / 4,
-                CellKind::Cut => nodes / 3,
+                CellKind::Partition => nodes / 3,
                 _ => 0,
             };
             (format!("{name}, {nodes} nodes"), Cell { nodes, picked, ..cell.clone() })

@@ -41,7 +41,7 @@ impl Simulated {
             CellKind::Crash => self.trials(&run.outcome, "detection", f64::MAX),
             CellKind::Update => self.trials(&run.outcome, "dissemination", 3000.0),
             CellKind::Restart | CellKind::Loss | CellKind::Freeze => self.counts(&run),
-            CellKind::Cut => {
+            CellKind::Partition => {
                 let heal = run.outcome.samples.iter().find(|s| s.metric.name == "heal");
                 let heal = heal.and_then(|s| s.value).map(|ns| ns as f64 / 1e9);
                 let split = ("split".to_owned(), f64::from(u8::from(heal.is_none())));
@@ -172,7 +172,7 @@ fn scenario(cell: &Cell, begin: u32) -> String {
             );
             (for_s + awake_s) * f64::from(times) + after_s
         }
-        CellKind::Cut => {
+        CellKind::Partition => {
             let _ = writeln!(
                 timeline,
                 "  - {{at: {{from: 38s, to: 98s}}, for: {}, partition: {{nodes: {{pick: {picked}}}}}}}",

@@ -120,8 +120,9 @@ impl Changes {
             entry.is_some_and(|entry| entry.text("event") == event.text("event"))
         };
         // Across a partition, a matching record of the previous process is not a delivery.
-        let only_seems_to_know =
-            |other: &str| world.is_cut(slot, other) && kind.is_known(world.record(other, member));
+        let only_seems_to_know = |other: &str| {
+            world.is_partitioned(slot, other) && kind.is_known(world.record(other, member))
+        };
         let recipients = eligible(world, slot, |other, node| {
             (!goes || node.records.contains_key(member))
                 && !(starts && (restarts_too(other) || only_seems_to_know(other)))
@@ -189,7 +190,7 @@ impl Changes {
                 let borrowed = world.owner(&node.name) != Some(slot);
                 let started = self.started.take_if(|(started, _)| started == slot);
                 if let Some((_, event)) = started.filter(|_| !borrowed) {
-                    if event.what() == "set-config" && world.changes_cuts {
+                    if event.what() == "set-config" && world.changes_partitions {
                         self.moved.push((slot.to_owned(), event));
                         return;
                     }

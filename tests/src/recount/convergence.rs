@@ -113,7 +113,8 @@ impl MetricFamily for Convergence {
             are_lists_correct(world).then(|| self.correct_since.unwrap_or(line.time));
         if line.kind() != "state" {
             self.is_partitioned = active(world).any(|(a, _)| {
-                active(world).any(|(b, _)| world.is_same_cluster(a, b) && world.is_cut(a, b))
+                active(world)
+                    .any(|(b, _)| world.is_same_cluster(a, b) && world.is_partitioned(a, b))
             });
         }
     }

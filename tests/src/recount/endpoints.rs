@@ -96,7 +96,7 @@ impl Endpoints {
             let is_wanted = dns.get(own) == Some(&true);
             let (mut stale, mut lost) = (BTreeSet::new(), BTreeSet::new());
             for (slot, given) in dns.iter().filter(|(slot, _)| *slot != own) {
-                match (given, *is_there && !world.is_cut(slot, own)) {
+                match (given, *is_there && !world.is_partitioned(slot, own)) {
                     (true, false) => _ = stale.insert(slot),
                     (false, true) if is_wanted => _ = lost.insert(slot),
                     _ => {}

@@ -17,7 +17,7 @@ const PARTITION: &str = "partition_deaths";
 #[derive(Debug, Default)]
 pub struct FalsePositives {
     /// The start and optional end of each partition between two nodes.
-    cuts: BTreeMap<Pair, Vec<(u64, Option<u64>)>>,
+    partitions: BTreeMap<Pair, Vec<(u64, Option<u64>)>>,
     /// The last time that each member and incarnation was suspected by a node that could reach it.
     accused: BTreeMap<(String, u64), u64>,
     /// When each node last began to suspect each member.
@@ -39,8 +39,8 @@ impl FalsePositives {
         since: u64,
     ) -> bool {
         let least = world.node(observer).probe_timeout;
-        let cuts = self.cuts.get(&(observer.to_owned(), subject.to_owned()));
-        cuts.into_iter().flatten().any(|(from, until)| {
+        let partitions = self.partitions.get(&(observer.to_owned(), subject.to_owned()));
+        partitions.into_iter().flatten().any(|(from, until)| {
             let end = until.unwrap_or(world.now);
             end - from >= least && until.is_none_or(|until| until > since)
         })
@@ -49,24 +49,25 @@ impl FalsePositives {
     /// Returns whether a partition explains a death: it is still active, or it covered half the
     /// time since the suspicion began.
     fn explains_death(&self, world: &World, observer: &str, subject: &str, since: u64) -> bool {
-        let cuts = self.cuts.get(&(observer.to_owned(), subject.to_owned()));
+        let partitions = self.partitions.get(&(observer.to_owned(), subject.to_owned()));
         let within = |(from, until): &(u64, Option<u64>)| {
             until.unwrap_or(world.now).saturating_sub(*from.max(&since))
         };
-        let lasted: u64 = cuts.into_iter().flatten().map(within).sum();
-        world.is_cut(observer, subject) || lasted > 0 && lasted >= (world.now - since).div_ceil(2)
+        let lasted: u64 = partitions.into_iter().flatten().map(within).sum();
+        world.is_partitioned(observer, subject)
+            || lasted > 0 && lasted >= (world.now - since).div_ceil(2)
     }
 
     /// Records which nodes are currently partitioned from each other.
-    fn update_cuts(&mut self, world: &World) {
+    fn update_partitions(&mut self, world: &World) {
         let all: Vec<&String> = world.nodes.keys().collect();
         for a in &all {
             for b in all.iter().filter(|b| *b != a) {
-                let cuts = self.cuts.entry(((*a).clone(), (*b).clone())).or_default();
-                let open = cuts.last_mut().filter(|cut| cut.1.is_none());
-                match (open, world.is_cut(a, b)) {
-                    (None, true) => cuts.push((world.now, None)),
-                    (Some(cut), false) => cut.1 = Some(world.now),
+                let partitions = self.partitions.entry(((*a).clone(), (*b).clone())).or_default();
+                let open = partitions.last_mut().filter(|partition| partition.1.is_none());
+                match (open, world.is_partitioned(a, b)) {
+                    (None, true) => partitions.push((world.now, None)),
+                    (Some(partition), false) => partition.1 = Some(world.now),
                     _ => {}
                 }
             }
@@ -90,7 +91,7 @@ impl FalsePositives {
         let accused =
             accused.is_some_and(|at| *at >= node.started || declared_since <= node.started);
         if self.explains_death(world, &observer, subject, since) || !accused {
-            if world.is_cut(&observer, subject) {
+            if world.is_partitioned(&observer, subject) {
                 let begins =
                     recount.incidents.add_observer(PARTITION, &member, &observer, line.time);
                 recount.count(PARTITION, u64::from(begins));
@@ -130,9 +131,9 @@ impl MetricFamily for FalsePositives {
                     recount.count(metric, 0);
                 }
             }
-            ("reach", _) => self.update_cuts(world),
+            ("reach", _) => self.update_partitions(world),
             ("process", what) => {
-                self.update_cuts(world);
+                self.update_partitions(world);
                 if what == "recovers" {
                     self.impaired.insert(slot.to_owned(), line.time);
                 }

@@ -126,7 +126,7 @@ impl MetricFamily for Membership {
             }
             ("suspicion", "refuted") => {
                 let slot = line.slot();
-                let side = eligible(world, slot, |other, _| !world.is_cut(slot, other));
+                let side = eligible(world, slot, |other, _| !world.is_partitioned(slot, other));
                 let rules = (Deadline::of_update(world, slot), Source::Holders);
                 let spread = Spread::begin(world, "", slot, rules, side);
                 let incarnation = line.number("incarnation");

@@ -174,7 +174,7 @@ pub fn recount(trace: &str) -> Recount {
         if line.is("script", "set-config") {
             let is_caused = |next: &Line| next.time == line.time && next.kind() != "script";
             let mut caused = lines.clone().map(Line::read).take_while(is_caused);
-            world.changes_cuts = caused.any(|next| next.has("apart"));
+            world.changes_partitions = caused.any(|next| next.has("apart"));
         }
         if line.is("process", "stopped") {
             recount.incidents.remove_observer(line.slot(), line.time, |_, _| true);

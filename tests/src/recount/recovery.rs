@@ -42,7 +42,7 @@ impl Reappearance {
 #[derive(Debug, Default)]
 pub struct Recovery {
     /// The pairs of nodes that are partitioned from each other.
-    cuts: BTreeSet<Pair>,
+    partitioned_pairs: BTreeSet<Pair>,
     /// The fault that just ended or the settings change that just applied, with the pairs that were
     /// partitioned before it.
     ended: Option<(u64, String, BTreeSet<Pair>)>,
@@ -51,11 +51,12 @@ pub struct Recovery {
 }
 
 /// Returns the partitioned pairs of nodes in the same cluster, in both orders.
-fn cuts(world: &World) -> BTreeSet<Pair> {
+fn partitioned_pairs(world: &World) -> BTreeSet<Pair> {
     let all = || world.nodes.keys();
     let pairs = all().flat_map(|a| all().map(move |b| (a, b)));
-    let cut = pairs.filter(|(a, b)| world.is_same_cluster(a, b) && world.is_cut(a, b));
-    cut.map(|(a, b)| (a.clone(), b.clone())).collect()
+    let partitioned =
+        pairs.filter(|(a, b)| world.is_same_cluster(a, b) && world.is_partitioned(a, b));
+    partitioned.map(|(a, b)| (a.clone(), b.clone())).collect()
 }
 
 impl Recovery {
@@ -63,7 +64,7 @@ impl Recovery {
         let there =
             |slot: &String| world.nodes.get(slot).is_some_and(|n| n.runs && !n.called_leave);
         for heal in self.heals.iter_mut().filter(|h| h.value.is_none()) {
-            heal.pairs.retain(|(a, b)| there(a) && there(b) && !world.is_cut(a, b));
+            heal.pairs.retain(|(a, b)| there(a) && there(b) && !world.is_partitioned(a, b));
             let holds =
                 |(a, b): &Pair| world.record(a, &world.node(b).name).is_some_and(Record::is_alive);
             if !heal.pairs.is_empty() && heal.pairs.iter().all(holds) {
@@ -78,7 +79,7 @@ impl Recovery {
         let failed = |node: &Node| node.statuses.get(&subject).is_some_and(|s| s == "failed");
         let again = |(other, node): (&String, &Node)| {
             let pair = (slot.to_owned(), other.clone());
-            failed(node) && !world.is_cut(slot, other) && before.contains(&pair)
+            failed(node) && !world.is_partitioned(slot, other) && before.contains(&pair)
         };
         // A node that has borrowed the name does not count.
         let own = world.owner(&subject) == Some(slot);
@@ -108,7 +109,7 @@ impl Recovery {
 
     /// Adds a missing sample for members that have stopped, are partitioned again or were removed
     /// from all views.
-    fn given_up(&mut self, world: &World, cuts_changed: bool, recount: &mut Recount) {
+    fn given_up(&mut self, world: &World, partitions_changed: bool, recount: &mut Recount) {
         self.reachable.retain(|slot, back| {
             let runs = world.node(slot).runs;
             let fails =
@@ -117,7 +118,8 @@ impl Recovery {
             let failed: Vec<&String> = failed.map(|(other, _)| other).collect();
             let is_waiting = runs
                 && !failed.is_empty()
-                && !(cuts_changed && failed.iter().all(|other| world.is_cut(slot, other)));
+                && !(partitions_changed
+                    && failed.iter().all(|other| world.is_partitioned(slot, other)));
             if !is_waiting && back.began < world.now {
                 recount.samples.push(back.missing());
             }
@@ -131,38 +133,38 @@ impl MetricFamily for Recovery {
         if !matches!(line.kind(), "script" | "process" | "state" | "reach" | "serf") {
             return;
         }
-        let cuts_changed = line.has("apart");
-        let before = self.cuts.clone();
+        let partitions_changed = line.has("apart");
+        let before = self.partitioned_pairs.clone();
         match line.kind() {
             "script" if matches!(line.what(), "end" | "set-config") => {
                 self.ended = Some((line.time, line.text("event").to_owned(), before.clone()));
             }
             "process" | "state" => {}
-            "reach" if cuts_changed => {}
+            "reach" if partitions_changed => {}
             "serf" if line.what() == "status" => {
                 if line.text("old") == "failed" && line.text("new") == "alive" {
                     self.taken_back(line, recount);
                 }
-                return self.given_up(world, cuts_changed, recount);
+                return self.given_up(world, partitions_changed, recount);
             }
             _ => return,
         }
         if line.kind() != "state" {
-            self.cuts = cuts(world);
+            self.partitioned_pairs = partitioned_pairs(world);
         }
         // The cause of the connectivity change, if it was the end of a fault or a settings change.
-        let ended = self.ended.take_if(|ended| cuts_changed && ended.0 == line.time);
+        let ended = self.ended.take_if(|ended| partitions_changed && ended.0 == line.time);
         let event = ended.as_ref().map(|ended| ended.1.clone()).unwrap_or_default();
         if let Some((began, event, old)) = ended {
             let runs = |slot: &String| world.node(slot).runs && !world.node(slot).called_leave;
-            let healed = old.difference(&self.cuts);
+            let healed = old.difference(&self.partitioned_pairs);
             let pairs: BTreeSet<Pair> =
                 healed.filter(|(a, b)| runs(a) && runs(b)).cloned().collect();
             if !pairs.is_empty() {
                 self.heals.push(Heal { event, began, pairs, ..Heal::default() });
             }
         }
-        if line.is("process", "started") || cuts_changed {
+        if line.is("process", "started") || partitions_changed {
             let starts = line.kind() == "process";
             let slots: Vec<String> = if starts {
                 vec![line.slot().to_owned()]
@@ -178,7 +180,7 @@ impl MetricFamily for Recovery {
             }
         }
         self.heal(world);
-        self.given_up(world, cuts_changed, recount);
+        self.given_up(world, partitions_changed, recount);
     }
 
     fn end(&mut self, _world: &World, recount: &mut Recount) {

@@ -174,10 +174,11 @@ impl Spread {
             let passed = |time: Option<u64>| time.is_some_and(|time| time <= at);
             let holders = holders().filter(|(_, r)| passed(r.arrived) && !passed(r.stopped));
             let mut sources = [&self.origin].into_iter().chain(holders.map(|(slot, _)| slot));
-            sources.all(|source| world.was_cut(source, slot, at))
+            sources.all(|source| world.was_partitioned(source, slot, at))
         };
         let changes = holders().flat_map(|(_, r)| [r.arrived, r.stopped]).flatten();
-        let changes = changes.chain(world.cut_changes()).filter(|at| (from..until).contains(at));
+        let changes =
+            changes.chain(world.partition_changes()).filter(|at| (from..until).contains(at));
         let times = Vec::from_iter(changes.chain([from, until]).collect::<BTreeSet<u64>>());
         times.windows(2).filter(|span| is_partitioned(span[0])).map(|span| span[1] - span[0]).sum()
     }

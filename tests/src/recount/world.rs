@@ -92,14 +92,14 @@ pub struct World {
     /// Pairs of nodes that cannot communicate directly by UDP or TCP.
     apart: BTreeSet<(String, String)>,
     /// The nodes that each node is partitioned from, and the time from which that applies.
-    cuts: Vec<(u64, BTreeMap<String, BTreeSet<String>>)>,
+    partitions: Vec<(u64, BTreeMap<String, BTreeSet<String>>)>,
     /// The number of each node's cluster. Empty if there is only one cluster.
     clusters: BTreeMap<String, usize>,
     /// Expected round trips, in nanoseconds.
     pub round_trips: BTreeMap<(String, String), u64>,
     /// Whether the last settings change affects connectivity. The trace reports the new
     /// connectivity after the restarts.
-    pub changes_cuts: bool,
+    pub changes_partitions: bool,
     /// The timeline events at the current time.
     script: Vec<Line>,
 }
@@ -173,31 +173,33 @@ impl World {
 
     /// Returns whether two nodes are partitioned: they cannot communicate directly or through a
     /// third running node.
-    pub fn is_cut(&self, a: &str, b: &str) -> bool {
-        self.was_cut(a, b, self.now)
+    pub fn is_partitioned(&self, a: &str, b: &str) -> bool {
+        self.was_partitioned(a, b, self.now)
     }
 
     /// Returns whether two nodes were partitioned after all changes at `time`.
-    pub fn was_cut(&self, a: &str, b: &str, time: u64) -> bool {
-        let cuts = self.cuts.iter().rfind(|(from, _)| *from <= time);
-        cuts.and_then(|(_, cuts)| cuts.get(a)).is_some_and(|others| others.contains(b))
+    pub fn was_partitioned(&self, a: &str, b: &str, time: u64) -> bool {
+        let partitions = self.partitions.iter().rfind(|(from, _)| *from <= time);
+        partitions
+            .and_then(|(_, partitions)| partitions.get(a))
+            .is_some_and(|others| others.contains(b))
     }
 
     /// Returns the times at which partitions may have started or ended.
-    pub fn cut_changes(&self) -> impl Iterator<Item = u64> {
-        self.cuts.iter().map(|(from, _)| *from)
+    pub fn partition_changes(&self) -> impl Iterator<Item = u64> {
+        self.partitions.iter().map(|(from, _)| *from)
     }
 
     /// Records the partitions after a change to the network or to the running nodes.
-    fn update_cuts(&mut self) {
+    fn update_partitions(&mut self) {
         let direct = |a: &String, b: &String| !self.apart.contains(&(a.clone(), b.clone()));
-        let mut cuts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        let mut partitions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for (a, b) in self.apart.iter().filter(|(a, b)| a != b) {
             if !self.running().any(|(c, _)| c != a && c != b && direct(a, c) && direct(c, b)) {
-                cuts.entry(a.clone()).or_default().insert(b.clone());
+                partitions.entry(a.clone()).or_default().insert(b.clone());
             }
         }
-        self.cuts.push((self.now, cuts));
+        self.partitions.push((self.now, partitions));
     }
 
     /// Returns the last timeline event that applied one of these actions to a node at the current
@@ -248,7 +250,7 @@ impl World {
             _ => {}
         }
         if line.has("apart") || line.is("process", "started") || line.is("process", "stopped") {
-            self.update_cuts();
+            self.update_partitions();
         }
     }
 

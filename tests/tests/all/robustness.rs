@@ -250,7 +250,7 @@ fn random_scenarios_cover_all_transitions() {
         "probe Stream",
         "probe Failed",
         "packet lost: None",
-        "packet lost: Some(Cut)",
+        "packet lost: Some(Blocked)",
         "packet lost: Some(Loss)",
         "process started",
         "process stopped",

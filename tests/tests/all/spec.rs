@@ -56,11 +56,12 @@ fn s17_an_even_split_of_four_nodes_never_heals() {
     for seed in 1..=20 {
         let mut expiries = Expiries::default();
         let mut sim = Simulation::watched(&plan, seed, &mut expiries);
-        let cut = |a: u32, b: u32| (a < 2) != (b < 2);
+        let is_partitioned = |a: u32, b: u32| (a < 2) != (b < 2);
         let split = |sim: &Simulation<'_>| {
             let gone = |s: Option<Status>| s.is_none_or(Status::is_dead_or_left);
             let all = statuses(sim, 4);
-            (0..4).all(|a| (0..4).all(|b| gone(all[a as usize][b as usize]) == cut(a, b)))
+            (0..4)
+                .all(|a| (0..4).all(|b| gone(all[a as usize][b as usize]) == is_partitioned(a, b)))
         };
         while !split(&sim) {
             let next = sim.now() + 100 * MILLISECOND;
@@ -84,8 +85,8 @@ fn s17_an_even_split_of_four_nodes_never_heals() {
 /// The same partition, but a fifth node can reach both sides, so the cluster recovers.
 #[test]
 fn s17_a_bridge_keeps_the_sides_together() {
-    let cut = "at: 5s, for: 40s, partition: {groups: [[node-0, node-1], [node-2, node-3]]}";
-    let plan = lan(5, "120s", &[cut]);
+    let partition = "at: 5s, for: 40s, partition: {groups: [[node-0, node-1], [node-2, node-3]]}";
+    let plan = lan(5, "120s", &[partition]);
     for seed in 1..=5 {
         let mut sim = Simulation::new(&plan, seed);
         sim.advance(Time(120 * SECOND));
@@ -398,9 +399,9 @@ fn a_condition_picks_only_running_nodes() {
 /// No node is on both sides, so each of the eight nodes ends up with four alive members.
 #[test]
 fn randomly_picked_partition_groups_are_disjoint() {
-    let cut = "at: 1s, partition: {groups: [{pick: 4}, {pick: 4}]}";
+    let partition = "at: 1s, partition: {groups: [{pick: 4}, {pick: 4}]}";
     for seed in 1..=9 {
-        let plan = lan(8, "90s", &[cut]);
+        let plan = lan(8, "90s", &[partition]);
         let mut sim = Simulation::new(&plan, seed);
         sim.advance(Time(90 * SECOND));
         for held in statuses(&sim, 8) {
@@ -463,8 +464,9 @@ fn a_request_does_not_reach_the_next_process() {
 fn a_dial_succeeds_if_the_partition_ends_before_the_last_retry() {
     let join = "at: 1s, join: {nodes: node-0, via: node-1}";
     for (lasts, met) in [("3s", true), ("9s", false)] {
-        let cut = format!("at: 0s, for: {lasts}, partition: node-0");
-        let found = find_each_other("memberlist-lan, start: empty", "latency: 1ms", &[&cut, join]);
+        let partition = format!("at: 0s, for: {lasts}, partition: node-0");
+        let found =
+            find_each_other("memberlist-lan, start: empty", "latency: 1ms", &[&partition, join]);
         assert_eq!(found, [met; 2], "{lasts}");
     }
 }

@@ -363,7 +363,7 @@ impl Recording<'_> {
         let by = by.map(|id| format!(" by `{id}`")).unwrap_or_default();
         let fate = match packet.fate {
             Fate::Arrived(delay) => format!("arrives after {}", time(delay)),
-            Fate::Lost(DropReason::Cut) => format!("blocked{by}"),
+            Fate::Lost(DropReason::Blocked) => format!("blocked{by}"),
             Fate::Lost(_) if by.is_empty() => "lost".to_owned(),
             Fate::Lost(_) => format!("dropped{by}"),
             Fate::Unheard => "no process at that address".to_owned(),

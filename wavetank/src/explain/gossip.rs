@@ -400,14 +400,14 @@ pub(super) fn false_positive(
         blame.event.is_none()
             && [evidence::LOSS, evidence::UNCLEAR, spread::RETRANSMIT_LIMIT].contains(&blame.cause)
     };
-    let is_cut_off = |blame: &Blame| {
+    let is_isolated = |blame: &Blame| {
         [evidence::PARTITION, evidence::FROZEN, evidence::STOPPED].contains(&blame.cause)
     };
     let is_short =
         2 * u64::from(run.plan.cluster.slots().ilog2()) * config.gossip_interval > end - since;
     let (mut cause, other) = match (journey.obstacle(run, true), probes) {
         (Some(leg), Some(probes))
-            if is_cut_off(&probes) || is_chance(&leg) && !is_chance(&probes) =>
+            if is_isolated(&probes) || is_chance(&leg) && !is_chance(&probes) =>
         {
             (probes, None)
         }

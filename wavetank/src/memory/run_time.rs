@@ -131,16 +131,16 @@ mod tests {
     /// The expected times are in seconds, measured for one run at a time on one CPU.
     #[test]
     fn estimates_are_within_a_factor_of_two_of_measured_times() {
-        let cut = "timeline: [{at: 10s, for: 30s, partition: {groups: [{pick: 30%}, rest]}}]";
+        let partition = "timeline: [{at: 10s, for: 30s, partition: {groups: [{pick: 30%}, rest]}}]";
         let crash = "timeline: [{at: 10s, crash: {nodes: {pick: 1%}}}]";
         let restart = "timeline: [{at: {from: 10s, to: 20s}, restart: {nodes: all}}]";
         let rolling =
             "timeline: [{at: 5s, rolling-restart: {nodes: all, parallel: 50, every: 2s}}]";
         let loss = "timeline: [{at: 5s, for: 30s, loss: {probability: 30%}}]";
         for (nodes, rest, took) in [
-            (250, cut, 0.30),
-            (1000, cut, 3.2),
-            (2000, cut, 9.3),
+            (250, partition, 0.30),
+            (1000, partition, 3.2),
+            (2000, partition, 9.3),
             (1000, "network: {latency: 500us, loss: 25%}", 4.7),
             (1000, loss, 4.2),
             // No ack arrives before the next probe.

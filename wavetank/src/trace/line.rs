@@ -362,7 +362,7 @@ words! {
     RejectReason { Self::Label(_) => "label", Self::Key | Self::Encrypted | Self::Plaintext => "key" }
     Option<DropReason> {
         Some(DropReason::Loss) => "loss", Some(DropReason::Corrupt) => "corrupt",
-        Some(DropReason::QueueFull) => "queue full", Some(DropReason::Cut) => "cut", None => "nobody there"
+        Some(DropReason::QueueFull) => "queue full", Some(DropReason::Blocked) => "cut", None => "nobody there"
     }
     StreamKind { Self::Ping => "ping", Self::State => "push/pull", Self::Message => "gossip" }
     StreamStage {

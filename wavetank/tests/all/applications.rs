@@ -467,11 +467,11 @@ fn each_stop_container_stops_one_container_even_if_it_is_pending() {
 }
 
 /// Runs a swarm with `keep_failed` in which one node is partitioned for a long time.
-fn long_cut(duration: &str, cut: &str, meanwhile: &str) -> ScenarioReport {
+fn long_partition(duration: &str, length: &str, meanwhile: &str) -> ScenarioReport {
     let settings = "{keep_failed: true, probe_interval: 5s}";
     let timeline = format!(
         "  - {{at: 5s, start-container: {{nodes: all}}}}\n  \
-           - {{at: 1m, partition: {{nodes: node-2}}, for: {cut}}}\n  - {meanwhile}\n"
+           - {{at: 1m, partition: {{nodes: node-2}}, for: {length}}}\n  - {meanwhile}\n"
     );
     run(&format!("{{preset: docker-networkdb, nodes: 3, config: {settings}}}"), duration, &timeline)
 }
@@ -501,13 +501,13 @@ fn containers_return_to_dns_as_soon_as_their_node_resumes() {
 
 #[test]
 fn a_node_rejoins_its_networks_after_a_day_long_partition() {
-    let report = long_cut("25h6m", "25h", "{at: 25h5m, start-container: {nodes: node-0}}");
+    let report = long_partition("25h6m", "25h", "{at: 25h5m, start-container: {nodes: node-0}}");
     report.assert("endpoints.lost.time", "max < 2m");
     report.assert("endpoints.t100", "max < 2s");
 }
 
 #[test]
 fn a_container_stopped_during_a_long_partition_does_not_come_back() {
-    let report = long_cut("1h", "50m", "{at: 2m, stop-container: {nodes: node-2}}");
+    let report = long_partition("1h", "50m", "{at: 2m, stop-container: {nodes: node-2}}");
     report.assert("endpoints.stale.time", "max < 5m");
 }

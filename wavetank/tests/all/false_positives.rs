@@ -98,13 +98,13 @@ fn lossy_links_and_labels_count_as_a_permanent_partition() {
 
 #[test]
 fn deaths_after_a_partition_has_healed_are_false_positives() {
-    for cut in ["1ms", "60s"] {
+    for length in ["1ms", "60s"] {
         let timeline = format!(
-            "  - {{at: 10s, for: {cut}, partition: {{groups: [[a-0, a-1, odd-0], rest]}}}}
+            "  - {{at: 10s, for: {length}, partition: {{groups: [[a-0, a-1, odd-0], rest]}}}}
   - {{at: 100s, for: 30s, pause: a-4}}"
         );
         let found @ [episodes, ..] = counts(&run(GROUPS, "{}", &timeline));
-        assert_eq!(episodes, 4, "partition of {cut}: {found:?}");
+        assert_eq!(episodes, 4, "partition of {length}: {found:?}");
     }
     // Brief partitions during the suspicion fail no probe, so they do not excuse the death.
     let blink = "  - {at: 100s, for: 30s, pause: a-4}
@@ -140,11 +140,12 @@ fn a_partition_excuses_deaths_of_nodes_that_crashed_earlier() {
 
 #[test]
 fn a_lasting_partition_prevents_convergence() {
-    for cut in ["partition: {groups: [odd-0, rest]}", "block: {nodes: odd-0, protocol: both}"] {
-        let report = run(GROUPS, "{}", &format!("  - {{at: 10s, {cut}}}"));
-        assert_eq!(report.metric("convergence").median(), None, "{cut}");
-        let report = run(GROUPS, "{}", &format!("  - {{at: 10s, for: 100ms, {cut}}}"));
-        assert_eq!(report.metric("convergence").median(), Some(0), "{cut}");
+    for partition in ["partition: {groups: [odd-0, rest]}", "block: {nodes: odd-0, protocol: both}"]
+    {
+        let report = run(GROUPS, "{}", &format!("  - {{at: 10s, {partition}}}"));
+        assert_eq!(report.metric("convergence").median(), None, "{partition}");
+        let report = run(GROUPS, "{}", &format!("  - {{at: 10s, for: 100ms, {partition}}}"));
+        assert_eq!(report.metric("convergence").median(), Some(0), "{partition}");
     }
 }
 
@@ -245,8 +246,8 @@ fn a_heal_is_not_measured_across_the_next_partition() {
 #[test]
 fn a_crash_of_a_member_already_marked_dead_is_detected_instantly() {
     let frozen = "  - {at: 1s, for: 179s, pause: a-3}\n  - {at: 25s, crash: a-3}";
-    let cut = "  - {at: 1s, partition: {groups: [a-3, rest]}}\n  - {at: 25s, crash: a-3}";
-    for timeline in [frozen, cut] {
+    let partition = "  - {at: 1s, partition: {groups: [a-3, rest]}}\n  - {at: 25s, crash: a-3}";
+    for timeline in [frozen, partition] {
         let report = run(GROUPS, "{}", timeline);
         for metric in ["detection.suspect", "detection.first"] {
             report.assert(metric, "max == 0s");

@@ -177,7 +177,7 @@ impl Answer<'_> {
             );
         }
         let Some(answer) = tuned.answer() else { return (Tone::Bad, self.failure()) };
-        let is_cut_short = tuned.ended != EndReason::Exhausted && tuned.options.is_empty();
+        let ended_early = tuned.ended != EndReason::Exhausted && tuned.options.is_empty();
         let is_never =
             |statistic: &Statistic| statistic.value(&answer.report).is_some_and(f64::is_infinite);
         let never = self.statistics().into_iter().find(is_never);
@@ -185,7 +185,7 @@ impl Answer<'_> {
         let worst = costs.rev().max_by(|a, b| a.factor().total_cmp(&b.factor()));
         let worst = worst.filter(|change| change.factor() >= LARGE);
         let mut text = match &tuned.options[..] {
-            [] if is_cut_short => "the search ran out of budget before it found a gain".to_owned(),
+            [] if ended_early => "the search ran out of budget before it found a gain".to_owned(),
             [] => {
                 let goals: Vec<String> = tuned.goals.iter().map(noun).collect();
                 let (goals, gain) = (goals.join(" or "), 100.0 * MIN_GAIN);
@@ -210,7 +210,7 @@ impl Answer<'_> {
         if !open.is_empty() {
             text += &format!("; unconfirmed (low confidence): {}", open.join(", "));
         }
-        let is_clean = open.is_empty() && worst.is_none() && never.is_none() && !is_cut_short;
+        let is_clean = open.is_empty() && worst.is_none() && never.is_none() && !ended_early;
         (if is_clean { Tone::Good } else { Tone::Plain }, text)
     }
 

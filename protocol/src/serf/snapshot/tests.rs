@@ -311,7 +311,7 @@ fn clocks_continue_from_the_previous_process() {
 fn each_process_resumes_from_the_flushed_data() {
     let mut rng = RngKeys::new(4).stream(9);
     let (mut file, mut now) = (SnapshotFile::default(), START);
-    let (mut compactions, mut cut) = (0, 0);
+    let (mut compactions, mut truncated) = (0, 0);
     for process in 0..40 {
         let mut model: BTreeMap<String, String> = file.alive(false).into_iter().collect();
         let mut snapshotter = Snapshotter::open(now, file, false);
@@ -346,8 +346,11 @@ fn each_process_resumes_from_the_flushed_data() {
         assert_eq!(clocks(&whole, false), [clock - 1, event, 0]);
         let crashed = snapshotter.crash(now);
         assert!(whole.bytes().starts_with(crashed.bytes()));
-        cut += usize::from(crashed.bytes().len() < whole.bytes().len());
+        truncated += usize::from(crashed.bytes().len() < whole.bytes().len());
         file = if process % 2 == 0 { crashed } else { whole };
     }
-    assert!(compactions > 5 && cut > 20, "{compactions} compactions, {cut} crashes that lost data");
+    assert!(
+        compactions > 5 && truncated > 20,
+        "{compactions} compactions, {truncated} crashes that lost data"
+    );
 }

@@ -242,8 +242,8 @@ fn check_stream(message: &StreamMessage<'_>, compat: Compat, expected: &str) {
     message.encode(compat, &mut out);
     assert_eq!(out, expected);
     assert_eq!(StreamMessage::decode(&expected).as_ref(), Ok(message));
-    for cut in 0..expected.len() {
-        assert_eq!(StreamMessage::decode(&expected[..cut]), Err(Malformed::Truncated), "{cut}");
+    for len in 0..expected.len() {
+        assert_eq!(StreamMessage::decode(&expected[..len]), Err(Malformed::Truncated), "{len}");
     }
 }
 

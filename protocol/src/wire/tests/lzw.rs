@@ -117,7 +117,7 @@ proptest! {
             proptest::collection::vec(0..4u8, 0..40_000),
             proptest::collection::vec(b'a'..b'd', 0..200),
         ],
-        cuts in proptest::collection::vec(any::<prop::sample::Index>(), 0..4),
+        ends in proptest::collection::vec(any::<prop::sample::Index>(), 0..4),
     ) {
         let mut encoder = Encoder::default();
         let out = encoded(&input, &mut encoder);
@@ -126,14 +126,14 @@ proptest! {
         prop_assert_eq!(back.as_ref(), Ok(&input));
 
         let mut meter = Meter::default();
-        let mut cuts: Vec<usize> = cuts.iter().map(|cut| cut.index(input.len() + 1)).collect();
-        cuts.push(input.len());
-        cuts.sort_unstable();
+        let mut ends: Vec<usize> = ends.iter().map(|end| end.index(input.len() + 1)).collect();
+        ends.push(input.len());
+        ends.sort_unstable();
         let mut from = 0;
-        for cut in cuts {
-            meter.feed(&input[from..cut]);
-            prop_assert_eq!(meter.len_if_finished(), encoder.encoded_len(&input[..cut]));
-            from = cut;
+        for end in ends {
+            meter.feed(&input[from..end]);
+            prop_assert_eq!(meter.len_if_finished(), encoder.encoded_len(&input[..end]));
+            from = end;
         }
 
         let mut packet = Vec::new();

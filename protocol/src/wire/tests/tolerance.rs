@@ -238,9 +238,9 @@ fn a_truncated_compound_keeps_its_complete_parts() {
     compound::write(&[&b"\x08one"[..], b"", b"\x06", b"\x08three"], &mut packet);
     let all = [Ok(4), Err(Malformed::Truncated), Err(Malformed::Kind(6)), Ok(6)];
     assert_eq!(outcomes(&packet), all);
-    let cut = packet.len() - 1;
-    assert_eq!(outcomes(&packet[..cut])[..3], all[..3]);
-    assert_eq!(outcomes(&packet[..cut])[3..], [Err(Malformed::Truncated)]);
+    let len = packet.len() - 1;
+    assert_eq!(outcomes(&packet[..len])[..3], all[..3]);
+    assert_eq!(outcomes(&packet[..len])[3..], [Err(Malformed::Truncated)]);
     assert_eq!(
         outcomes(&packet[..9]),
         [Err(Malformed::Truncated)],

@@ -100,12 +100,12 @@ fn the_verdict_warns_about_problems_that_no_threshold_catches() {
     ] {
         let never = |seed| {
             let mut outcome = outcome(seed, Some(9 * SECOND), 0);
-            let cut = Sample {
+            let heal = Sample {
                 metric: &metrics::HEAL,
                 occurrence: "cut".into(),
                 ..outcome.samples[0].clone()
             };
-            outcome.samples.push(Sample { value: None, ..cut });
+            outcome.samples.push(Sample { value: None, ..heal });
             outcome
         };
         let report = Report::new(scenario_info(), vec![never(1), never(2)], &thresholds(wanted));
@@ -217,7 +217,7 @@ fn post_partition_false_positives_are_shown_separately() {
 /// Behind a firewall that blocks all inbound traffic, each push/pull sync revives the member.
 #[test]
 fn flapping_during_a_permanent_partition_is_reported() {
-    let mut run = run_with(&[(&metrics::PACKETS_CUT, 9)], &metrics::CONVERGENCE, None);
+    let mut run = run_with(&[(&metrics::PACKETS_BLOCKED, 9)], &metrics::CONVERGENCE, None);
     run.counters[2] = Counter { metric: &metrics::RESURRECTIONS, count: 8 };
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());

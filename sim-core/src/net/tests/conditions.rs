@@ -90,12 +90,13 @@ fn a_blocked_datagram_still_advances_the_markov_loss_chain() {
     let markov = Loss::GilbertElliott { p: p(0.1), r: p(0.1), h: p(0.0), k: p(1.0) };
     let whole = deliveries(&mut net(LinkSpec { loss: markov, ..spec() }), Slot(2), 600);
     let mut net = net(LinkSpec { loss: markov, ..spec() });
-    let cut = Condition::Block { who: slots(0..100), transport: None, direction: Direction::Both };
-    let id = net.apply(0, &cut);
+    let block =
+        Condition::Block { who: slots(0..100), transport: None, direction: Direction::Both };
+    let id = net.apply(0, &block);
     assert!(
         deliveries(&mut net, Slot(2), 300)
             .iter()
-            .all(|&fate| fate == Delivery::Lost(DropReason::Cut))
+            .all(|&fate| fate == Delivery::Lost(DropReason::Blocked))
     );
     net.remove(id);
     let rest: Vec<Delivery> = (300..600)
@@ -183,7 +184,7 @@ fn fault_between(limits: Bandwidth) -> Condition {
 ///
 /// `.` allows everything, `u` blocks datagrams, `t` blocks streams, and `#` blocks everything. `<`
 /// blocks only dialing, and `-` allows only streams that are already open.
-fn cuts(condition: &Condition) -> String {
+fn blocked_paths(condition: &Condition) -> String {
     let mut net = net(spec());
     let id = net.apply(0, condition);
     let pairs = [(0, 10), (10, 0), (0, 30), (30, 0), (10, 20), (20, 10), (0, 1)];
@@ -191,7 +192,7 @@ fn cuts(condition: &Condition) -> String {
         let (from, to) = (Slot(from), Slot(to));
         let udp = net.can_send(from, to);
         let fate = net.send_datagram(Time::ZERO, from, to, 0, 1);
-        assert_eq!(udp, fate != Delivery::Lost(DropReason::Cut));
+        assert_eq!(udp, fate != Delivery::Lost(DropReason::Blocked));
         assert_eq!(net.can_exchange(from, to), udp && net.can_send(to, from));
         let leg = net.send_leg(Time::ZERO, from, to, 0, Leg::Data(1)).is_some();
         let dial = net.send_leg(Time::ZERO, from, to, 0, Leg::Dial).is_some();
@@ -220,11 +221,11 @@ fn partition_direction_is_relative_to_the_first_group() {
         streams_open,
     };
     // The pairs are a to b, b to a, a to x, x to a, b to c, c to b, and within a.
-    assert_eq!(cuts(&partition(Direction::Both, false)), "##..##.");
-    assert_eq!(cuts(&partition(Direction::Both, true)), "uu..uu.");
-    assert_eq!(cuts(&partition(Direction::To, false)), "<#.....");
-    assert_eq!(cuts(&partition(Direction::From, false)), "#<.....");
-    assert_eq!(cuts(&partition(Direction::From, true)), "u......");
+    assert_eq!(blocked_paths(&partition(Direction::Both, false)), "##..##.");
+    assert_eq!(blocked_paths(&partition(Direction::Both, true)), "uu..uu.");
+    assert_eq!(blocked_paths(&partition(Direction::To, false)), "<#.....");
+    assert_eq!(blocked_paths(&partition(Direction::From, false)), "#<.....");
+    assert_eq!(blocked_paths(&partition(Direction::From, true)), "u......");
 }
 
 #[test]
@@ -270,13 +271,13 @@ fn a_reapplied_fault_draws_a_new_initial_chain_state() {
 #[test]
 fn block_direction_is_relative_to_the_blocked_nodes() {
     let block = |transport, direction| Condition::Block { who: slots(0..1), transport, direction };
-    assert_eq!(cuts(&block(None, Direction::Both)), "####..#");
-    assert_eq!(cuts(&block(Some(Transport::Udp), Direction::Both)), "uuuu..u");
-    assert_eq!(cuts(&block(Some(Transport::Tcp), Direction::Both)), "tttt..t");
-    assert_eq!(cuts(&block(Some(Transport::Udp), Direction::To)), ".u.u...");
-    assert_eq!(cuts(&block(Some(Transport::Udp), Direction::From)), "u.u...u");
+    assert_eq!(blocked_paths(&block(None, Direction::Both)), "####..#");
+    assert_eq!(blocked_paths(&block(Some(Transport::Udp), Direction::Both)), "uuuu..u");
+    assert_eq!(blocked_paths(&block(Some(Transport::Tcp), Direction::Both)), "tttt..t");
+    assert_eq!(blocked_paths(&block(Some(Transport::Udp), Direction::To)), ".u.u...");
+    assert_eq!(blocked_paths(&block(Some(Transport::Udp), Direction::From)), "u.u...u");
     // A node that cannot be dialed can still dial, and vice versa.
-    assert_eq!(cuts(&block(Some(Transport::Tcp), Direction::To)), ".<.<...");
-    assert_eq!(cuts(&block(Some(Transport::Tcp), Direction::From)), "<.<...<");
-    assert_eq!(cuts(&block(None, Direction::From)), "-.-...-");
+    assert_eq!(blocked_paths(&block(Some(Transport::Tcp), Direction::To)), ".<.<...");
+    assert_eq!(blocked_paths(&block(Some(Transport::Tcp), Direction::From)), "<.<...<");
+    assert_eq!(blocked_paths(&block(None, Direction::From)), "-.-...-");
 }

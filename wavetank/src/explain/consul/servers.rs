@@ -90,8 +90,8 @@ impl<'r> Servers<'r> {
     fn leads(&self, slot: Slot, at: Nanos) -> Option<Seen<'r, RaftView>> {
         let view = self.view(slot, at).filter(|view| view.leader == view.node())?;
         let mut expiries = self.run.at::<LeaseExpired>(slot, at..=self.run.end);
-        let is_cut_off = expiries.next().is_some_and(|line| line.contact_ns <= at);
-        (!is_cut_off && self.down(slot, at).is_none()).then_some(view)
+        let is_isolated = expiries.next().is_some_and(|line| line.contact_ns <= at);
+        (!is_isolated && self.down(slot, at).is_none()).then_some(view)
     }
 
     /// Returns a datacenter's working leader.

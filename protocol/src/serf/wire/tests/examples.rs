@@ -348,7 +348,7 @@ proptest! {
     fn decoders_do_not_panic(
         kind in 0u8..11,
         garbage in proptest::collection::vec(any::<u8>(), 0..200),
-        cut in any::<proptest::sample::Index>(),
+        position in any::<proptest::sample::Index>(),
     ) {
         let mut bytes = vec![kind];
         bytes.extend_from_slice(&garbage);
@@ -367,7 +367,7 @@ proptest! {
         let filters = Some(vec![garbage.as_slice().into()]);
         Query { payload: Some((&garbage).into()), filters, ..Query::default() }
             .encode(Compat::Head, &mut query);
-        let at = cut.index(query.len());
+        let at = position.index(query.len());
         prop_assert!(Message::decode(&query[..at]).is_err());
         query[at] = kind;
         let _ = Message::decode(&query);

@@ -88,7 +88,7 @@ impl Endpoints {
     }
 
     /// Handles an event from the application on a slot.
-    pub fn on_event(&mut self, slot: Slot, event: &Event, now: Time, cuts: &Reachability) {
+    pub fn on_event(&mut self, slot: Slot, event: &Event, now: Time, reach: &Reachability) {
         match *event {
             Event::NetworkMembership { network, left: false } => {
                 self.attached.insert((network, slot));
@@ -109,16 +109,16 @@ impl Endpoints {
                     endpoint.listed_by.remove(slot);
                 }
                 if slot == own {
-                    self.check_all(key, now, cuts);
+                    self.check_all(key, now, reach);
                 } else {
-                    self.check(key, slot, now, cuts.is_cut(slot, own));
+                    self.check(key, slot, now, reach.is_partitioned(slot, own));
                 }
             }
             Event::ContainerGone { endpoint } => {
                 if let Some(endpoint) = self.all.get_mut(&endpoint) {
                     endpoint.is_running = false;
                 }
-                self.check_all(endpoint, now, cuts);
+                self.check_all(endpoint, now, reach);
             }
             _ => {}
         }
@@ -147,34 +147,35 @@ impl Endpoints {
     }
 
     /// Rechecks the DNS records of all running containers after reachability changes.
-    pub fn cuts_changed(&mut self, now: Time, cuts: &Reachability) {
+    pub fn partitions_changed(&mut self, now: Time, reach: &Reachability) {
         let running: Vec<u32> =
             self.all.iter().filter(|(_, e)| e.is_running).map(|(endpoint, _)| *endpoint).collect();
         for endpoint in running {
-            self.check_all(endpoint, now, cuts);
+            self.check_all(endpoint, now, reach);
         }
     }
 
     /// Checks the DNS of all slots that have ever listed an endpoint.
-    fn check_all(&mut self, key: u32, now: Time, cuts: &Reachability) {
+    fn check_all(&mut self, key: u32, now: Time, reach: &Reachability) {
         let Some(endpoint) = self.all.get(&key) else { return };
         let (own, slots) = (endpoint.slot, endpoint.known_by.iter().collect::<Vec<_>>());
         for slot in slots {
-            self.check(key, slot, now, cuts.is_cut(slot, own));
+            self.check(key, slot, now, reach.is_partitioned(slot, own));
         }
     }
 
     /// Checks a slot's DNS record for an endpoint, and records the start or end of an error.
-    fn check(&mut self, key: u32, slot: Slot, now: Time, is_cut: bool) {
+    fn check(&mut self, key: u32, slot: Slot, now: Time, is_partitioned: bool) {
         let Some(endpoint) = self.all.get(&key).filter(|e| e.slot != slot) else { return };
         // This slot has listed the endpoint before, and the endpoint's own node still lists it.
         let should_list =
             endpoint.listed_by.contains(endpoint.slot) && endpoint.known_by.contains(slot);
-        let error = match (endpoint.listed_by.contains(slot), endpoint.is_running && !is_cut) {
-            (true, false) => Some(DnsError::Stale),
-            (false, true) if should_list => Some(DnsError::Lost),
-            _ => None,
-        };
+        let error =
+            match (endpoint.listed_by.contains(slot), endpoint.is_running && !is_partitioned) {
+                (true, false) => Some(DnsError::Stale),
+                (false, true) if should_list => Some(DnsError::Lost),
+                _ => None,
+            };
         if self.errors.get(&(key, slot)).map(|&(error, _)| error) == error {
             return;
         }

@@ -427,13 +427,13 @@ impl Measures for AppMeasures {
         self.spreads.stopped(slot, now, |_| true);
     }
 
-    fn cuts_changed(&mut self, _: &str, cuts: &Reachability, cluster: &ClusterRef<'_>) {
-        self.relays_changed(cuts, cluster.now);
+    fn partitions_changed(&mut self, _: &str, reach: &Reachability, cluster: &ClusterRef<'_>) {
+        self.relays_changed(reach, cluster.now);
     }
 
-    fn relays_changed(&mut self, cuts: &Reachability, now: Time) {
-        self.endpoints.cuts_changed(now, cuts);
-        self.spreads.update_partitions(cuts, now);
+    fn relays_changed(&mut self, reach: &Reachability, now: Time) {
+        self.endpoints.partitions_changed(now, reach);
+        self.spreads.update_partitions(reach, now);
     }
 
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {
@@ -609,8 +609,8 @@ impl MetricsCollector {
             // A direct message is sent only once, so a later fault does not explain its loss.
             let due = cluster.config(slot).probe_timeout;
             let deadline = Deadline { due, ..self.message_deadline(slot, cluster) };
-            let (to, cuts) = (spread.coverage.waiting().clone(), &self.reachability);
-            spread.coverage = Coverage::new(cluster.now, deadline, Some(slot), to, cuts);
+            let (to, reach) = (spread.coverage.waiting().clone(), &self.reachability);
+            spread.coverage = Coverage::new(cluster.now, deadline, Some(slot), to, reach);
         }
         spread.subject = cluster.member_name(subject);
         if let Some(app) = &mut self.delegates.app {

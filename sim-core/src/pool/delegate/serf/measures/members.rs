@@ -129,10 +129,11 @@ impl Members {
         member: MemberId,
         slot: Slot,
         now: Time,
-        is_cut: impl Fn(Slot, Slot) -> bool,
+        is_partitioned: impl Fn(Slot, Slot) -> bool,
     ) {
         if let Some(failed) = self.failed.get_mut(&member) {
-            let is_reachable = failed.observers.iter().any(|observer| !is_cut(observer, slot));
+            let is_reachable =
+                failed.observers.iter().any(|observer| !is_partitioned(observer, slot));
             failed.reachable = is_reachable.then(|| (now, slot, String::new()));
         }
     }
@@ -140,7 +141,7 @@ impl Members {
     /// Records that a partition created by `occurrence` has healed. `reach(observer, member)`
     /// returns the member's slot if the member is running and the heal made it reachable from the
     /// observer.
-    pub fn cut_ended(
+    pub fn partition_ended(
         &mut self,
         occurrence: &str,
         now: Time,
@@ -156,10 +157,10 @@ impl Members {
 
     /// Handles a reachability change. A member becomes unreachable if it is partitioned from every
     /// node that considers it failed.
-    pub fn cuts_changed(&mut self, now: Time, is_cut: impl Fn(Slot, Slot) -> bool) {
+    pub fn partitions_changed(&mut self, now: Time, is_partitioned: impl Fn(Slot, Slot) -> bool) {
         for (&member, failed) in &mut self.failed {
             if let Some((_, slot, _)) = failed.reachable
-                && failed.observers.iter().all(|observer| is_cut(observer, slot))
+                && failed.observers.iter().all(|observer| is_partitioned(observer, slot))
             {
                 self.samples.extend(failed.give_up(member, now));
             }
@@ -214,8 +215,8 @@ mod tests {
     fn a_reconnection_ends_when_the_first_node_marks_the_member_alive() {
         let mut members = Members::new(8);
         failed_at(&mut members, &[Slot(0), Slot(1)]);
-        members.cut_ended("cut", Time(100), |_, _| Some(Slot(3)));
-        members.cut_ended("other", Time(150), |_, _| Some(Slot(3)));
+        members.partition_ended("cut", Time(100), |_, _| Some(Slot(3)));
+        members.partition_ended("other", Time(150), |_, _| Some(Slot(3)));
         members.change_status(
             Slot(1),
             MemberId(1),
@@ -246,7 +247,7 @@ mod tests {
             failed_at(&mut members, &[Slot(0)]);
             members.restarted(M, Slot(3), Time(100), |_, _| false);
             match what {
-                1 => members.cuts_changed(Time(110), |_, _| true),
+                1 => members.partitions_changed(Time(110), |_, _| true),
                 4 => members.stopped(Slot(0), MemberId(0), Time(110)),
                 5 => members.stopped(Slot(3), M, Time(100)),
                 2 => members.stopped(Slot(3), M, Time(110)),

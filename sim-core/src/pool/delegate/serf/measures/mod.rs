@@ -126,7 +126,7 @@ impl SerfMeasures {
         &mut self,
         slot: Slot,
         event: &Event,
-        cuts: &Reachability,
+        reach: &Reachability,
         cluster: &ClusterRef<'_>,
     ) {
         let now = cluster.now;
@@ -159,7 +159,7 @@ impl SerfMeasures {
                 self.spreads.heard(key, slot, via == Via::PushPull, now);
             }
             Event::Responded { ltime, id, .. } => {
-                self.queries.responded((ltime, id), cluster.member(slot), cuts, cluster);
+                self.queries.responded((ltime, id), cluster.member(slot), reach, cluster);
             }
             Event::AckReceived { ltime, id, from, receipt }
             | Event::ResponseReceived { ltime, id, from, receipt, .. } => {
@@ -197,8 +197,9 @@ impl Measures for SerfMeasures {
         self.has_serf(slot)
     }
 
-    fn started(&mut self, slot: Slot, member: MemberId, now: Time, cuts: &Reachability) {
-        self.members.restarted(member, slot, now, |observer, slot| cuts.is_cut(observer, slot));
+    fn started(&mut self, slot: Slot, member: MemberId, now: Time, reach: &Reachability) {
+        self.members
+            .restarted(member, slot, now, |observer, slot| reach.is_partitioned(observer, slot));
     }
 
     fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
@@ -208,20 +209,26 @@ impl Measures for SerfMeasures {
         self.members.stopped(slot, member, now);
     }
 
-    fn cuts_changed(&mut self, occurrence: &str, cuts: &Reachability, cluster: &ClusterRef<'_>) {
-        self.members.cut_ended(occurrence, cluster.now, |observer, member| {
+    fn partitions_changed(
+        &mut self,
+        occurrence: &str,
+        reach: &Reachability,
+        cluster: &ClusterRef<'_>,
+    ) {
+        self.members.partition_ended(occurrence, cluster.now, |observer, member| {
             let slot = cluster.slot_of[member.index()];
             let host = &cluster.hosts[slot.index()];
             let runs = host.is_running() && host.member() == member;
-            (runs && cuts.are_reconnected(cuts.epoch(), observer, slot)).then_some(slot)
+            (runs && reach.are_reconnected(reach.epoch(), observer, slot)).then_some(slot)
         });
-        self.members.cuts_changed(cluster.now, |observer, slot| cuts.is_cut(observer, slot));
-        self.relays_changed(cuts, cluster.now);
+        self.members
+            .partitions_changed(cluster.now, |observer, slot| reach.is_partitioned(observer, slot));
+        self.relays_changed(reach, cluster.now);
     }
 
-    fn relays_changed(&mut self, cuts: &Reachability, now: Time) {
-        self.spreads.update_partitions(cuts, now);
-        self.queries.update_partitions(cuts, now);
+    fn relays_changed(&mut self, reach: &Reachability, now: Time) {
+        self.spreads.update_partitions(reach, now);
+        self.queries.update_partitions(reach, now);
     }
 
     fn take_known_entries(&mut self) -> Vec<EntryIndex> {

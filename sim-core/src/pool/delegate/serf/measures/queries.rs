@@ -111,9 +111,9 @@ impl Query {
         self.responses.end_all(why, now);
     }
 
-    fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
+    fn update_partitions(&mut self, reach: &Reachability, now: Time) {
         for answers in [&mut self.acks, &mut self.responses] {
-            answers.senders.update_partitions(std::iter::once(self.asker.0), cuts, now);
+            answers.senders.update_partitions(std::iter::once(self.asker.0), reach, now);
             answers.senders.unblock(self.asker.0);
         }
     }
@@ -129,8 +129,8 @@ pub struct Queries {
 
 impl Queries {
     /// Starts measuring a query.
-    pub fn begin(&mut self, mut query: Query, cuts: &Reachability) {
-        query.update_partitions(cuts, query.sent);
+    pub fn begin(&mut self, mut query: Query, reach: &Reachability) {
+        query.update_partitions(reach, query.sent);
         self.index.insert(query.key, self.all.len() as u32);
         self.all.push(query);
     }
@@ -149,7 +149,7 @@ impl Queries {
         &mut self,
         key: (LTime, u32),
         member: MemberId,
-        cuts: &Reachability,
+        reach: &Reachability,
         cluster: &ClusterRef<'_>,
     ) {
         let slot = cluster.slot_of[member.index()];
@@ -158,7 +158,9 @@ impl Queries {
         query.responses.senders.expect(slot);
         match query.closed {
             Some(why) => query.close(why, cluster.now),
-            None if cuts.is_cut(slot, query.asker.0) => query.update_partitions(cuts, cluster.now),
+            None if reach.is_partitioned(slot, query.asker.0) => {
+                query.update_partitions(reach, cluster.now);
+            }
             None => {}
         }
     }
@@ -216,8 +218,8 @@ impl Queries {
     }
 
     /// Updates which nodes a partition separates from the originators of open queries.
-    pub fn update_partitions(&mut self, cuts: &Reachability, now: Time) {
-        self.open().for_each(|query| query.update_partitions(cuts, now));
+    pub fn update_partitions(&mut self, reach: &Reachability, now: Time) {
+        self.open().for_each(|query| query.update_partitions(reach, now));
     }
 
     /// Ends all measurements and adds their results to the outcome.

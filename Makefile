@@ -85,7 +85,7 @@ web-test: build ## Test the playground and reports (needs Node.js, Chromium)
 screenshot: build ## Update the screenshot and sample report (needs Node.js)
 	$(TARGET)/release/wavetank play --no-open --out $(RUNS)/screenshot.html
 	node web/test/screenshot.mjs $(RUNS)/screenshot.html docs/images/playground.png
-	$(TARGET)/release/wavetank run web/stories/cut.yaml --quiet --out $(RUNS)/sample
+	$(TARGET)/release/wavetank run web/stories/partition.yaml --quiet --out $(RUNS)/sample
 	cp $(RUNS)/sample/report.html docs/report.html
 
 ##@ Long-running checks

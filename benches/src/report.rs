@@ -99,7 +99,7 @@ pub fn table(measurements: &[Measurement]) -> String {
 pub fn json(measurements: &[Measurement]) -> Value {
     let ratio = |(name, case, nodes, value): &Ratio| json!({"ratio": name, "case": case, "nodes": nodes, "value": value});
     json!({
-        "figures": measurements.iter().map(Measurement::json).collect::<Vec<_>>(),
+        "measurements": measurements.iter().map(Measurement::json).collect::<Vec<_>>(),
         "ratios": ratios(measurements).iter().map(ratio).collect::<Vec<_>>(),
     })
 }

@@ -63,7 +63,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         rows.push(child("size", *nodes)?);
     }
     print!("{}", table(&rows));
-    for (what, count) in [("victims", 20_000), ("beliefs", 10_000)] {
+    for (what, count) in [("victims", 20_000), ("states", 10_000)] {
         println!("\n{}", child(what, count)?["text"].as_str().unwrap_or_default());
     }
     fs::create_dir_all(&options.out)?;

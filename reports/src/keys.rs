@@ -100,8 +100,8 @@ mod tests {
             (&["timeline.a.at", "timeline.b.at", "b"], &["a.at", "b.at", "b"]),
             (&["x.y", "x.y"], &["x.y", "x.y"]),
             (
-                &["timeline.cut.for", "timeline.starve.pause.nodes.pick", "network.latency.mean"],
-                &["cut.for", "nodes.pick", "latency.mean"],
+                &["timeline.split.for", "timeline.starve.pause.nodes.pick", "network.latency.mean"],
+                &["split.for", "nodes.pick", "latency.mean"],
             ),
             (&["thresholds.detection.all", "network.loss"], &["detection.all", "loss"]),
         ] {
@@ -113,7 +113,7 @@ mod tests {
     fn plot_labels_spell_out_key_names() {
         for (short, wanted) in [
             ("suspicion_max_timeout_mult", "suspicion max timeout multiplier"),
-            ("cut.for", "cut duration"),
+            ("split.for", "split duration"),
             ("nodes", "nodes"),
         ] {
             assert_eq!(words(short), wanted);

@@ -124,7 +124,6 @@ pub struct ReplayedEntry {
     /// The event ID.
     pub entry: String,
     /// The action.
-    #[serde(rename = "verb")]
     pub action: &'static str,
     /// The start time, in nanoseconds.
     pub at_ns: u64,

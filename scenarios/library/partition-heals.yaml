@@ -25,7 +25,7 @@ network:
   links:
     - {between: [{zone: east}, {zone: west}], latency: {distribution: lognormal, median: 12ms, p99: 30ms, min: 5ms}}
 timeline:
-  - {at: 10s, for: 30s, id: cut, partition: {groups: [{zone: west}, rest]}}
+  - {at: 10s, for: 30s, id: split, partition: {groups: [{zone: west}, rest]}}
 thresholds:
   # One probe round (63s) reaches every suspect, and refutations take a few more seconds.
   heal: ["max < 90s"]

@@ -21,7 +21,7 @@ cluster:
 network:
   latency: 500us
 timeline:
-  - {at: 10s, for: 60s, id: cut, partition: {groups: [{zone: west}, rest]}}
+  - {at: 10s, for: 60s, id: split, partition: {groups: [{zone: west}, rest]}}
   - {at: 90s, every: 30s, id: rejoin, join: {nodes: b-00, via: [a-00]}}   # at: 235s fails heal
 thresholds:
   heal: ["max < 150s"]

@@ -20,6 +20,6 @@ cluster:
 network:
   latency: {distribution: lognormal, median: 500us, p99: 3ms}
 timeline:
-  - {at: 10s, for: 60s, id: cut, partition: {groups: [{zone: west}, rest]}}
+  - {at: 10s, for: 60s, id: split, partition: {groups: [{zone: west}, rest]}}
 thresholds:
   heal: ["max < 60s"]

@@ -21,7 +21,7 @@ macro_rules! builtins {
 
 builtins! {
     "first-crash"
-    "zone-cut"
+    "zone-partition"
     "quiet"
     "false-alarms"
     "crash-to-everyone"

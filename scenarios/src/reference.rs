@@ -39,7 +39,7 @@ const MAPS: [(&str, Keys); 18] = [
 ];
 
 /// Returns the Markdown table for a marker such as `keys of a cluster`, `settings of Serf` or
-/// `verbs crash restart`, or `None` if the marker is unknown.
+/// `actions crash restart`, or `None` if the marker is unknown.
 pub fn reference_table(wanted: &str) -> Option<String> {
     if let Some(of) = wanted.strip_prefix("keys of ") {
         let (_, keys) = MAPS.iter().find(|(name, _)| *name == of)?;
@@ -62,7 +62,7 @@ pub fn reference_table(wanted: &str) -> Option<String> {
     }
     let mut out =
         "| Action | Parameter | Type | Default | Description |\n|---|---|---|---|---|\n".to_owned();
-    for name in wanted.strip_prefix("verbs ")?.split(' ') {
+    for name in wanted.strip_prefix("actions ")?.split(' ') {
         let action = actions::get(name)?;
         let _ = writeln!(out, "| `{name}` | | | | {} |", action.help);
         // The `nodes` selector and the path keys are documented separately.

@@ -240,7 +240,6 @@ pub struct PerformedEntry {
     #[cfg_attr(feature = "serde", serde(rename = "event"))]
     pub occurrence: String,
     /// The action, as written in the scenario file.
-    #[cfg_attr(feature = "serde", serde(rename = "verb"))]
     pub action: String,
     /// When the action ran.
     #[cfg_attr(feature = "serde", serde(rename = "at_ns"))]

@@ -21,7 +21,7 @@ import (
 // Settings describes a cluster and its experiment. The fields match Cell in
 // tests/src/real_memberlist/cell.rs.
 type Settings struct {
-	Kind    string  `json:"kind"` // crash, update, loss, freeze, cut, restart
+	Kind    string  `json:"kind"` // crash, update, loss, freeze, partition, restart
 	Nodes   int     `json:"nodes"`
 	Loss    float64 `json:"loss"` // UDP loss rate during the measurement
 	Latency int     `json:"latency_us"`

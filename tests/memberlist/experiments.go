@@ -29,7 +29,7 @@ func (c *Cluster) run() Results {
 		return c.counts(0, nil)
 	case "freeze":
 		return c.pauses()
-	case "cut":
+	case "partition":
 		return c.partition()
 	}
 	panic("kind " + c.Kind)

@@ -278,7 +278,7 @@ impl HistoryChecker {
 pub fn check_counters(outcome: &Outcome, seen: &ObservedCounts) -> Result<(), String> {
     for (metric, seen) in [
         ("packets.sent", seen.sent),
-        ("packets.cut", seen.blocked),
+        ("packets.blocked", seen.blocked),
         ("packets.unheard", seen.unheard),
         ("probes.sent", seen.probes),
         ("probes.failed", seen.failed),

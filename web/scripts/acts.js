@@ -13,19 +13,19 @@ const word = (name) => (/^[A-Za-z][\w.-]*$/.test(name) ? name : JSON.stringify(n
 
 export class Acts {
   /** `edit(change, words)` adds or removes an event. `now()` returns the current playback time. */
-  constructor(tools, list, verbs, { edit, now }) {
+  constructor(tools, list, actions, { edit, now }) {
     this.edit = edit;
     this.now = now;
     this.member = make("select", { "aria-label": "Node" });
-    const lasting = new Set(verbs.filter((verb) => verb.lasts).map((verb) => verb.name));
+    const lasting = new Set(actions.filter((action) => action.lasts).map((action) => action.name));
     this.lasting = lasting;
-    const adds = (verb) => () => this.addEntry(verb, word(this.member.value));
-    this.others = verbs.filter((verb) => !(verb.name in BUTTONS));
+    const adds = (action) => () => this.addEntry(action, word(this.member.value));
+    this.others = actions.filter((action) => !(action.name in BUTTONS));
     const more = make("select", { class: "more", "aria-label": "More actions", onchange: () => { adds(more.value)(); more.value = ""; } });
     this.more = more;
     tools.replaceChildren(
       this.member,
-      ...Object.entries(BUTTONS).map(([verb, label]) => make("button", { title: verbs.find(({ name }) => name === verb).help, onclick: adds(verb) }, label)),
+      ...Object.entries(BUTTONS).map(([action, label]) => make("button", { title: actions.find(({ name }) => name === action).help, onclick: adds(action) }, label)),
       make("button", {
         title: "Partition the cluster at the selected node. You can also drag a line across the matrix.",
         onclick: () => {
@@ -50,20 +50,20 @@ export class Acts {
       this.targets = targets;
       this.member.replaceChildren(...targets.map((name) => make("option", {}, name)));
       if (targets.includes(chosen)) this.member.value = chosen;
-      const others = this.others.filter((verb) => raft || !verb.needs_servers);
+      const others = this.others.filter((action) => raft || !action.needs_servers);
       this.more.replaceChildren(make("option", { value: "" }, "More…"),
         ...others.map(({ name, help }) => make("option", { value: name, title: help }, `${name}: ${help}`)));
     }
     const rows = entries.map((entry, index) => {
       const own = acts.filter((act) => act.entry === entry);
-      const { verb, at_ns, until_ns, places } = own[0] ?? { verb: entry, places: [] };
+      const { action, at_ns, until_ns, places } = own[0] ?? { action: entry, places: [] };
       const others = own.some((act) => act.places.join() !== places.join());
       const who = others ? "various nodes" : places.length > 2 ? `${places.length} nodes` : places.map((place) => names[place]).join(", ");
       const until = !until_ns ? "" : until_ns < duration_ns ? ` until ${duration(until_ns / 1e9)}` : " until the end";
       const more = own.length > 1 ? `, ${own.length} times` : "";
       return make("li", {},
         make("time", {}, at_ns === undefined ? "not run" : duration(at_ns / 1e9)),
-        make("span", {}, `${verb}${who && `: ${who}`}${until}${more}`),
+        make("span", {}, `${action}${who && `: ${who}`}${until}${more}`),
         make("button", { class: "quiet", "aria-label": `Remove ${entry}`, onclick: () => this.edit({ remove: index }, `without ${entry}`) }, "×"));
     });
     this.list.replaceChildren(...(rows.length ? rows : [make("li", { class: "soft" }, "No events yet.")]));
@@ -73,10 +73,10 @@ export class Acts {
     this.member.value = this.names[place];
   }
 
-  addEntry(verb, who) {
+  addEntry(action, who) {
     const time = `${Math.round(this.now() * 1000) / 1000}s`;
-    const lasts = this.lasting.has(verb) ? `, for: ${DEFAULT_DURATION}` : "";
-    this.edit({ add: `{at: ${time}${lasts}, ${verb}: {nodes: ${who}}}` }, `${verb} at ${time}`);
+    const lasts = this.lasting.has(action) ? `, for: ${DEFAULT_DURATION}` : "";
+    this.edit({ add: `{at: ${time}${lasts}, ${action}: {nodes: ${who}}}` }, `${action} at ${time}`);
   }
 
   /** Partitions the cluster between the node at index `place` and the previous node. */

@@ -49,7 +49,7 @@ class Page {
       tools: make("div", {}, tools, this.updates.root),
     });
     this.curves = new Curves(find("curves"));
-    this.acts = new Acts(tools, find("entries"), about.verbs, { edit: (change, words) => this.change(change, words, true), now: () => this.player.now });
+    this.acts = new Acts(tools, find("entries"), about.actions, { edit: (change, words) => this.change(change, words, true), now: () => this.player.now });
     this.controls = new Controls(find("controls"), about, (change, words, settled) => this.change(change, words, settled));
     this.runs = new Runs(find("runs"), (seed) => this.choose(seed));
     this.problems = new Problems(find("problems"), {
@@ -198,8 +198,8 @@ class Page {
     if (key) {
       const baseline = await this.runWith(text, { set: [key, value] }, seeds);
       if (!baseline) return;
-      const { figure } = this.ask({ ask: "report", scenario: baseline.text }, baseline.runs).headline;
-      this.before = { ...baseline, name: `${key} ${value}`, figure };
+      const { basis } = this.ask({ ask: "report", scenario: baseline.text }, baseline.runs).headline;
+      this.before = { ...baseline, name: `${key} ${value}`, basis };
       const control = facts.controls.find(({ path }) => path === `cluster.config.${key}`);
       if (control && control.values[control.now] !== value) words = `${key} ${control.values[control.now]}`;
     }
@@ -244,27 +244,27 @@ class Page {
     const before = this.before && { name: this.before.name, scenario: this.before.text, runs: this.before.runs.join("\n") };
     const report = this.ask({ ask: "report", scenario: text, name, before }, runs);
     const { headline } = report;
-    this.latest = { name, text, runs, figure: headline.figure, digest: report.digest, took: performance.now() - this.began };
+    this.latest = { name, text, runs, basis: headline.basis, digest: report.digest, took: performance.now() - this.began };
     this.say(headline);
     find("scorecard").replaceChildren(...scorecard(report.scorecard, report.notes));
     find("stages").hidden = !report.stages;
     if (report.stages) find("stages").replaceChildren(...stageBars(report.stages, report.stage_names));
     this.curves.show(report.dissemination, name);
-    find("runs-title").textContent = `${runs.length} runs: ${headline.figure.help}`;
+    find("runs-title").textContent = `${runs.length} runs: ${headline.basis.help}`;
     this.problems.show(report.problems, text !== this.text);
-    find("why").replaceChildren(this.problems.link(headline.figure.metric));
+    find("why").replaceChildren(this.problems.link(headline.basis.metric));
     find("answers").replaceChildren(...report.answers.flatMap(({ subject, metric, sentences }) =>
       [make("dt", {}, subject), make("dd", {}, `${sentences.join(" ")} `, this.problems.link(metric))]));
-    this.showRun(settled ? headline.figure.worst : this.shown);
+    this.showRun(settled ? headline.basis.worst : this.shown);
     find("digest").textContent = report.digest;
     document.documentElement.dataset.digest = report.digest;
     document.documentElement.dataset.updates = +(document.documentElement.dataset.updates ?? 0) + 1;
-    if (settled && this.latest.took < QUICK) this.idle = setTimeout(() => this.tryNeighbours(text, headline.figure), IDLE);
+    if (settled && this.latest.took < QUICK) this.idle = setTimeout(() => this.tryNeighbours(text, headline.basis), IDLE);
     if (settled) this.updateAddress();
   }
 
-  /** Shows the headline. A missing `figure` means that the scenario has no runs, and any stored runs are stale. */
-  say({ before, finding, after, tone, sure, figure }) {
+  /** Shows the headline. A missing `basis` means that the scenario has no runs, and any stored runs are stale. */
+  say({ before, finding, after, tone, sure, basis }) {
     find("before").textContent = before;
     find("finding").textContent = finding;
     find("finding").className = tone;
@@ -274,7 +274,7 @@ class Page {
     find("help").replaceChildren();
     document.title = `${before}${finding}${after} · Wavetank`;
     document.body.classList.remove("stale");
-    document.body.classList.toggle("broken", !figure);
+    document.body.classList.toggle("broken", !basis);
   }
 
   choose(seed) {
@@ -292,7 +292,7 @@ class Page {
     this.updates.show(JSON.parse(updates));
     this.player.show(this.replay, this.fresh);
     const halfway = this.updates.halfway();
-    if (this.fresh && halfway !== null && this.replay.acts.every(({ verb }) => verb === "update")) this.player.goto(halfway);
+    if (this.fresh && halfway !== null && this.replay.acts.every(({ action }) => action === "update")) this.player.goto(halfway);
   }
 
   /** Shows the run that the user selected, or falls back to `seed`. */
@@ -304,32 +304,32 @@ class Page {
     this.at = null;
     this.fresh = false;
     this.acts.show(this.replay, this.facts.entries);
-    const alike = ["metric", "subject"].every((key) => this.before?.figure[key] === this.latest.figure[key]);
+    const alike = ["metric", "subject"].every((key) => this.before?.basis[key] === this.latest.basis[key]);
     this.runs.show(this.latest, alike ? this.before : null, this.shown);
     find("again").textContent = `wavetank run ${this.facts.name}.yaml --full`;
-    const { runs, unit, worst } = this.latest.figure;
+    const { runs, unit, worst } = this.latest.basis;
     const value = new Map(runs.map(([seed, value]) => [seed, value === null ? ": never" : `: ${quantity(value, unit)}`]));
     find("seed").replaceChildren(...[...this.replays.keys()].sort((a, b) => a - b).map((seed) =>
       make("option", { value: seed, selected: seed === this.shown }, `seed ${seed}${value.get(seed) ?? ""}${seed === worst ? " (worst)" : ""}`)));
   }
 
   /** Tries nearby setting values and suggests the one that helps most. */
-  async tryNeighbours(text, figure) {
-    const seeds = figure.runs.map(([seed]) => seed);
+  async tryNeighbours(text, basis) {
+    const seeds = basis.runs.map(([seed]) => seed);
     const trials = neighbours(this.facts.controls);
     let best = null;
     for (const { control, place } of trials) {
       const value = control.values[place], change = { set: [control.path, value] };
       const trial = await this.runWith(text, change, seeds);
       if (!trial) return;
-      const tried = this.ask({ ask: "report", scenario: trial.text, metric: figure.metric, subject: figure.subject }, trial.runs).figure;
-      const gained = gain(figure, tried, trials.length);
-      if (gained > (best?.gained ?? 0)) best = { gained, change, words: `${control.label} ${value}`, figure: tried };
+      const tried = this.ask({ ask: "report", scenario: trial.text, metric: basis.metric, subject: basis.subject }, trial.runs).basis;
+      const gained = gain(basis, tried, trials.length);
+      if (gained > (best?.gained ?? 0)) best = { gained, change, words: `${control.label} ${value}`, basis: tried };
     }
-    document.documentElement.dataset.tried = figure.metric;
+    document.documentElement.dataset.tried = basis.metric;
     if (!best) return;
     const take = make("button", { class: "link", onclick: () => this.change(best.change, best.words, true) }, best.words);
-    find("help").replaceChildren("Try ", take, ` (result: ${best.figure.words}).`);
+    find("help").replaceChildren("Try ", take, ` (result: ${best.basis.words}).`);
   }
 
   /** Updates the URL so that it can be shared. */

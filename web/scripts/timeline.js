@@ -97,10 +97,10 @@ export class Timeline {
     const named = new Set();
     context.fillStyle = colour("soft");
     context.textAlign = "left";
-    for (const { entry, verb, at_ns } of this.acts) {
-      const from = x(at_ns / 1e9), room = context.measureText(verb).width;
+    for (const { entry, action, at_ns } of this.acts) {
+      const from = x(at_ns / 1e9), room = context.measureText(action).width;
       if (named.has(entry) || from < free || from + room + 5 > x(this.end)) continue;
-      context.fillText(verb, from + 5, 12);
+      context.fillText(action, from + 5, 12);
       free = from + room + 12;
       named.add(entry);
     }

@@ -27,7 +27,7 @@ macro_rules! stories {
 /// Returns the built-in examples. The first line of each file is the title.
 pub fn stories() -> Vec<Story> {
     let all = stories! {
-        "update" "cut" "lossy" "crash" "leader" "dns" "lock" "twice" "silence" "sick" "outage" "frozen"
+        "update" "partition" "lossy" "crash" "leader" "dns" "lock" "twice" "silence" "sick" "outage" "frozen"
         "restarts" "leave" "rollout" "serf"
     };
     let story = |(name, text): (&str, &str)| {

@@ -14,4 +14,4 @@ network:
   latency: {distribution: lognormal, median: 500us, p99: 3ms}
   loss: 1%
 timeline:
-  - {at: 10s, for: 70s, id: cut, partition: {nodes: {group: b}}}
+  - {at: 10s, for: 70s, id: split, partition: {nodes: {group: b}}}

@@ -13,5 +13,5 @@ cluster:
 network:
   latency: {distribution: lognormal, median: 500us, p99: 3ms}
 timeline:
-  - {at: 10s, for: 1m, id: cut, partition: {nodes: {group: west}}}
+  - {at: 10s, for: 1m, id: split, partition: {nodes: {group: west}}}
   - {at: 5s, id: alerts, alert: {groups: 30, over: 1m}}

@@ -23,7 +23,7 @@ export default async function digests() {
     check(`${name}: the playground's digest matches the binary's`, own === digest);
   }
   const sample = fs.readFileSync(new URL("../../docs/report.html", import.meta.url), "utf8");
-  const story = fileURLToPath(new URL("../stories/cut.yaml", import.meta.url));
+  const story = fileURLToPath(new URL("../stories/partition.yaml", import.meta.url));
   const { digest } = JSON.parse(wavetank("run", story, "--format", "json", "--quiet"));
   check("the sample report is up to date (to update it, run `make screenshot`)", sample.includes(digest));
 }

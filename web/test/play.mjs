@@ -160,7 +160,7 @@ export default async function play(open) {
   await agrees("after a second leader crash");
 
   // Crash a node using only the keyboard.
-  await tell("cut");
+  await tell("partition");
   const state = await page.evaluate("document.querySelector('.state').textContent");
   check("the summary counts entries, not nodes", /dead.* of 1,560 member list entries/.test(state), state);
   await page.evaluate("[...document.querySelectorAll('button')].find((button) => button.textContent === 'Crash').focus()");
@@ -192,7 +192,7 @@ export default async function play(open) {
   check("manual edits can be undone", !/at: 9s/.test(await scenario()));
   await page.close();
 
-  const narrow = await open(`${address}#story=cut`, { width: 100 });
+  const narrow = await open(`${address}#story=partition`, { width: 100 });
   // The width of a phone's layout grows with its content, so use a desktop window.
   await narrow.ask("Emulation.setDeviceMetricsOverride", { width: 100, height: 600, deviceScaleFactor: 1, mobile: false });
   await narrow.until(READY_MARK);

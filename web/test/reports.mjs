@@ -7,7 +7,7 @@ import { SCHEMES, WIDTHS, check, checkLook, folder, wavetank } from "./checks.mj
 
 const story = (name) => fileURLToPath(new URL(`../stories/${name}.yaml`, import.meta.url));
 const REPORTS = {
-  "runs/report.html": ["run", story("cut"), "--seeds", "6"],
+  "runs/report.html": ["run", story("partition"), "--seeds", "6"],
   "sweep/sweep.html": ["sweep", story("crash"), "--vary", "suspicion_mult=2,4,6", "--vary", "network.loss=0%,20%", "--seeds", "4"],
   "compare/compare.html": ["compare", story("crash"), "--with", "suspicion_mult=6", "--seeds", "6"],
   "tune/answer.html": ["tune", story("crash"), "--seeds", "4", "--vary", "suspicion_mult=2..6", "--require", "detection.all: max < 15s"],

@@ -71,7 +71,7 @@ function animate(frames) {
 }
 
 const { open, close } = await browser();
-const page = await open(`${pathToFileURL(source).href}#story=cut`, { width: WIDTH, height: HEIGHT });
+const page = await open(`${pathToFileURL(source).href}#story=partition`, { width: WIDTH, height: HEIGHT });
 await page.until("document.documentElement.dataset.ready");
 const part = await page.evaluate(`(() => {
   const { left, top, right } = document.getElementById("player").getBoundingClientRect();

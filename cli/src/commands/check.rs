@@ -29,7 +29,7 @@ estimates. Low available memory affects the exit code only with --memory.
 Examples:
   wavetank check my.yaml
   wavetank check scenarios/ --format json
-  wavetank check zone-cut --nodes 10000 --memory 6GB
+  wavetank check zone-partition --nodes 10000 --memory 6GB
 
 Exit codes:
   0  All scenarios are valid

@@ -39,7 +39,7 @@ results are not simulated again.
 
 Examples:
   wavetank compare before.yaml after.yaml
-  wavetank compare zone-cut --with GossipNodes=4
+  wavetank compare zone-partition --with GossipNodes=4
   wavetank compare out/main out/branch --format markdown > comment.md
   wavetank compare old.hcl new.hcl --nodes 500 --seeds 40
   wavetank compare a.yaml b.yaml --fail-if-worse detection.all \\

@@ -18,8 +18,8 @@ use crate::{
 #[command(after_help = "\
 Examples:
   wavetank scenarios
-  wavetank scenarios show zone-cut
-  wavetank scenarios copy zone-cut my.yaml")]
+  wavetank scenarios show zone-partition
+  wavetank scenarios copy zone-partition my.yaml")]
 pub struct Args {
     #[command(subcommand)]
     what: Option<ScenariosCommand>,

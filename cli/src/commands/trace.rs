@@ -31,8 +31,8 @@ specific to the kind, such as a packet's destination or a member's new state.
 See docs/trace.md for all fields.
 
 Examples:
-  wavetank trace zone-cut --seed 3 > trace.jsonl
-  wavetank trace zone-cut --about a-03 --kinds state,suspicion
+  wavetank trace zone-partition --seed 3 > trace.jsonl
+  wavetank trace zone-partition --about a-03 --kinds state,suspicion
   wavetank trace my.yaml --node n-07 --from 10s --to 20s")]
 // Thresholds do not affect a trace, but the commands that `run` suggests may include them.
 #[command(mut_arg("require", |arg| arg.hide(true)))]

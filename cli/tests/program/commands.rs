@@ -13,7 +13,7 @@ fn json(text: &str) -> Value {
 #[test]
 fn check_describes_scenarios_without_running_them() {
     let shell = Shell::new();
-    let done = shell.run("check small.yaml zone-cut");
+    let done = shell.run("check small.yaml zone-partition");
     assert_eq!((done.code, done.err.as_str()), (0, ""));
     assert_fits(&done.out);
     for part in [
@@ -59,7 +59,8 @@ fn check_derives_values_for_the_initial_and_full_cluster_size() {
 fn check_fails_if_a_run_would_exceed_the_memory_limit() {
     let shell = Shell::new();
     for format in ["text", "json"] {
-        let check = format!("check small.yaml zone-cut --nodes 100000 --format {format} --memory");
+        let check =
+            format!("check small.yaml zone-partition --nodes 100000 --format {format} --memory");
         assert_eq!(shell.run(&format!("{check} 1TB")).code, 0);
         let done = shell.run(&format!("{check} 12MB"));
         assert_eq!(

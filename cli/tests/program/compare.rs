@@ -92,7 +92,7 @@ fn output_does_not_depend_on_the_job_count() {
         ("text", ""),
         ("markdown", "## "),
         ("json", "{\n  \"schema\": \"wavetank.compare/1\""),
-        ("csv", "figure,unit,"),
+        ("csv", "statistic,unit,"),
         ("github", ""),
     ] {
         let run = |jobs: u32| {
@@ -153,7 +153,7 @@ fn invalid_comparisons_report_an_error() {
     for (arguments, says) in [
         ("compare small.yaml", "<B>"),
         ("compare small.yaml missing.yaml", "file `missing.yaml` not found"),
-        ("compare small.yaml zone-kut", "did you mean `zone-cut`?"),
+        ("compare small.yaml zone-partiton", "did you mean `zone-partition`?"),
         ("compare small.yaml other.json", "schema `wavetank.report/9`"),
         ("compare small.yaml broken.json", "invalid report"),
         ("compare small.yaml .", "create a report with `wavetank run"),

@@ -131,7 +131,7 @@ fn false_positive_scope(report: &Report, false_positives: u64) -> &'static str {
         " (excludes partitioned nodes)"
     } else if false_positives > 0 {
         " (a running node was declared dead)"
-    } else if count(report, &metrics::STALE_DEATHS) > 0 {
+    } else if count(report, &metrics::POST_PARTITION_FALSE_POSITIVES) > 0 {
         " (excludes post-partition cases)"
     } else {
         ""

@@ -101,7 +101,6 @@ pub struct Comparison {
     /// The settings that differ between A and B.
     pub settings: Vec<SettingDifference>,
     /// The compared metrics, in catalog order or in the order requested.
-    #[serde(rename = "figures")]
     pub statistics: Vec<StatisticComparison>,
     /// Metrics that could not be compared, each with the reason.
     pub left_out: Vec<String>,
@@ -174,7 +173,6 @@ pub struct Pairing {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct StatisticComparison {
     /// The metric and aggregation, as `METRIC:AGG`.
-    #[serde(rename = "figure")]
     pub statistic: String,
     /// The unit of the values. Rates are per node-hour.
     pub unit: &'static str,

@@ -15,7 +15,7 @@ impl Comparison {
     /// Renders CSV with one row per metric.
     pub fn csv(&self) -> String {
         let mut out = String::from(
-            "figure,unit,better,a,b,difference,low,high,relative,relative_low,relative_high,test,chance,adjusted,\
+            "statistic,unit,better,a,b,difference,low,high,relative,relative_low,relative_high,test,chance,adjusted,\
              verdict,smallest,more_seeds\n",
         );
         let number = |v: Option<f64>| v.map_or_else(String::new, |v| v.to_string());
@@ -52,7 +52,7 @@ impl Comparison {
     /// Renders CSV with one row per metric, side and seed. The value is empty if it is infinite or
     /// the run lacks the metric.
     pub fn runs_csv(&self) -> String {
-        let mut out = String::from("figure,side,seed,value,unit\n");
+        let mut out = String::from("statistic,side,seed,value,unit\n");
         for row in &self.statistics {
             for (side, runs) in ["a", "b"].iter().zip(&row.runs) {
                 for (seed, value) in runs {

@@ -678,7 +678,7 @@ fn every_output_format_is_well_formed() {
     let json: serde_json::Value =
         serde_json::from_str(&c.json()).expect("the output is valid JSON");
     assert_eq!(json["schema"], SCHEMA);
-    assert_eq!(json["figures"][0]["verdict"], "worse");
+    assert_eq!(json["statistics"][0]["verdict"], "worse");
     let markdown = c.markdown();
     assert!(markdown.contains("\n**without gossip\\_nodes 3: "), "{markdown}");
     assert_eq!(json["summary"], c.summary);

@@ -19,7 +19,6 @@ pub struct Headline {
     #[serde(rename = "sure")]
     pub uncertainty: String,
     /// The metric that the finding is based on.
-    #[serde(rename = "figure")]
     pub basis: MetricByRun,
 }
 

@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn the_html_report_is_self_contained_and_deterministic() {
-        let report = report("zone-cut", &[]);
+        let report = report("zone-partition", &[]);
         let page = rendered(&report);
         for reference in ["src=", "href=\"http", "url(", "@import", "fetch("] {
             assert!(!page.contains(reference), "{reference}");

@@ -82,7 +82,6 @@ pub struct Remedy {
     /// The overrides, each as `PATH=VALUE` for `--set` or `--with`.
     pub settings: Vec<String>,
     /// The problem's metric and aggregation, as `METRIC:AGG`.
-    #[serde(rename = "figure")]
     pub statistic: String,
     /// The metric without and with the change. `None` is infinite or without data.
     pub values: [Option<f64>; 2],

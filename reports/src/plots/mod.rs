@@ -161,7 +161,7 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
             more than 64 observers, only a sample is shown.";
         if let Some(sheet) = views::sheet(*seed, timeline) {
             let title = views::finding(timeline);
-            plots.push(Plot::new(numbered("beliefs", i), title, caption, sheet));
+            plots.push(Plot::new(numbered("views", i), title, caption, sheet));
         }
     }
     let caption = "A record is one node's view of another node. Each panel has its own scale.";

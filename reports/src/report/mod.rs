@@ -316,7 +316,6 @@ pub struct Run {
     pub troubles: Vec<Incident>,
     /// Each observer's view, over time, of nodes that crashed or left.
     #[serde(default)]
-    #[serde(rename = "beliefs")]
     pub status_timelines: Vec<StatusTimeline>,
     /// The number of events and incidents omitted from the lists above.
     #[serde(default, skip_serializing_if = "Unlisted::is_empty")]

@@ -12,7 +12,7 @@ const MAX_HARMLESS_LAG: f64 = 250e6;
 pub(crate) const FLAPPING_INPUTS: [&Metric; 4] = [
     &metrics::RESURRECTIONS,
     &metrics::FALSE_POSITIVES_RECORDS,
-    &metrics::STALE_DEATHS,
+    &metrics::POST_PARTITION_FALSE_POSITIVES,
     &metrics::PACKETS_BLOCKED,
 ];
 

@@ -20,7 +20,6 @@ pub(super) struct Root<'a> {
     /// The result in a sentence.
     summary: String,
     keys: &'a [String],
-    #[serde(rename = "figures")]
     statistics: OrderedMap<StatisticInfo<'a>>,
     points: Vec<Point<'a>>,
 }
@@ -43,7 +42,6 @@ struct Point<'a> {
     digest: &'a str,
     seeds: Vec<u64>,
     passed: Option<bool>,
-    #[serde(rename = "figures")]
     statistics: OrderedMap<StatisticValue>,
     thresholds: Vec<Threshold<'a>>,
     metrics: &'a OrderedMap<report::Summary>,

@@ -98,7 +98,7 @@ fn text_fits_the_requested_width_and_notes_omitted_rows() {
 fn a_small_sweep_renders_the_expected_text() {
     let keys: &[(&str, &[&str])] = &[("cluster.config.gossip_interval", &["200ms", "1s", "5s"])];
     let limits = [("detection.all", "p(99) < 12s"), ("false_positives.episodes", "count < 4")];
-    let small = study("zone-cut", keys, 5, &limits);
+    let small = study("zone-partition", keys, 5, &limits);
     expect![[r#"
         BEST
           Best values at the only point that passes the thresholds.
@@ -119,7 +119,7 @@ fn a_small_sweep_renders_the_expected_text() {
 fn the_summary_ends_with_the_metric_that_varies_most() {
     let [one, two] = ["one", "two-bare"].map(|name| short(&named(name), 80));
     expect![[r#"
-        zone-cut · 6 points · 20 seeds per point
+        zone-partition · 6 points · 20 seeds per point
 
           gossip_interval                      50ms    100ms    200ms
           Failure detection, p99            * 2.68s    7.24s    11.8s
@@ -145,7 +145,7 @@ fn the_summary_ends_with_the_metric_that_varies_most() {
     "#]]
     .assert_eq(&one);
     expect![[r#"
-        zone-cut · 20 points · 5 seeds per point
+        zone-partition · 20 points · 5 seeds per point
 
           loss                                   0%         0%         0%         0%
           suspicion_mult                          2          3          4          6
@@ -289,11 +289,11 @@ fn json_has_a_schema_and_distinguishes_never_from_no_data() {
     assert_eq!(json["schema"], super::SCHEMA);
     let last = &json["points"][6];
     assert_eq!(last["settings"]["preset"], "consul-wan");
-    let statistic = &last["figures"]["detection.all:p(99)"];
+    let statistic = &last["statistics"]["detection.all:p(99)"];
     assert!(
         statistic["value"].is_null() && statistic["never"] == true && statistic["passed"] == false
     );
-    assert_eq!(json["figures"]["bandwidth.node:avg"]["best"], serde_json::json!([3]));
+    assert_eq!(json["statistics"]["bandwidth.node:avg"]["best"], serde_json::json!([3]));
     assert_eq!(json["points"].as_array().map(Vec::len), Some(7));
 }
 

@@ -38,8 +38,8 @@ fn check_round_trip(scenario: &CheckedScenario) {
 }
 
 #[test]
-fn the_zone_cut_example_produces_the_expected_plan() {
-    let text = library::get("zone-cut").unwrap().text;
+fn the_zone_partition_example_produces_the_expected_plan() {
+    let text = library::get("zone-partition").unwrap().text;
     let scenario = good(text);
     let Plan { timeline, cluster, network, .. } = &scenario.plan;
     assert_eq!(scenario.warnings.to_string(), "");
@@ -742,9 +742,9 @@ fn configurations_after_each_change_are_precomputed() {
 
 #[test]
 fn overrides_change_the_scenario() {
-    let text = library::get("zone-cut").unwrap().text;
+    let text = library::get("zone-partition").unwrap().text;
     let load = |overrides: &Overrides| {
-        load(Source::new("zone-cut", text), overrides).unwrap_or_else(|p| panic!("{p}"))
+        load(Source::new("zone-partition", text), overrides).unwrap_or_else(|p| panic!("{p}"))
     };
     let set = |pairs: &[(&str, &str)]| Overrides {
         set: pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),

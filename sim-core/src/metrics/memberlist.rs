@@ -91,7 +91,7 @@ counters! {
         Counter(PerNodeHour) Count FalsePositives Lower [] [] None Outcome
         "false positives between healthy nodes"
         "false-positive records where both the node and the observer were healthy" }
-    stale_deaths: STALE_DEATHS "stale_deaths.records" {
+    post_partition: POST_PARTITION_FALSE_POSITIVES "post_partition_false_positives.records" {
         Counter(PerNodeHour) Count PostPartition Lower [Rate] [] None
         Problem(PerObserver "Post-partition" "post-partition false positive"
             "false positives after a partition or restart")
@@ -170,7 +170,7 @@ counters! {
     packets_lost: PACKETS_LOST "packets.lost" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
         "lost packets" "UDP packets dropped by packet loss, corruption or a full link queue" }
-    packets_blocked: PACKETS_BLOCKED "packets.cut" {
+    packets_blocked: PACKETS_BLOCKED "packets.blocked" {
         Counter(PerNodeHour) Count Network Lower [] [] None Diagnostic
         "blocked packets" "UDP packets dropped by a partition or a block" }
     packets_unheard: PACKETS_UNHEARD "packets.unheard" {

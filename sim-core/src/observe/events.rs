@@ -135,7 +135,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         // An observer with no previous record may have reaped a dead one.
         if !new.status.is_dead_or_left() && (was_dead_or_left || before.is_none()) {
             self.false_positives.remove_observer(member, slot, now);
-            self.stale_deaths.remove_observer(member, slot, now);
+            self.post_partition.remove_observer(member, slot, now);
             self.partition_deaths.remove_observer(member, slot, now);
             self.left_as_failed.remove_observer(member, slot, now);
             self.conflicts.remove_observer(member, slot, now);
@@ -235,8 +235,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 let opens = self.partition_deaths.add_observer(member, observer, now, slots);
                 self.counts.partition_deaths += u64::from(opens);
             } else {
-                self.counts.stale_deaths += 1;
-                self.stale_deaths.add_observer(member, observer, now, slots);
+                self.counts.post_partition += 1;
+                self.post_partition.add_observer(member, observer, now, slots);
             }
             return;
         };

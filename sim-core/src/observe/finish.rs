@@ -91,7 +91,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     fn list_incidents(&mut self, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
         let kinds = [
             (&metrics::FALSE_POSITIVES, self.false_positives.finish(cluster.now)),
-            (&metrics::STALE_DEATHS, self.stale_deaths.finish(cluster.now)),
+            (&metrics::POST_PARTITION_FALSE_POSITIVES, self.post_partition.finish(cluster.now)),
             (&metrics::PARTITION_DEATHS, self.partition_deaths.finish(cluster.now)),
             (&metrics::FOREIGN_MEMBERS, self.foreign_members.finish(cluster.now)),
             (&metrics::LEFT_AS_FAILED, self.left_as_failed.finish(cluster.now)),

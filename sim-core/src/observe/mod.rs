@@ -172,7 +172,7 @@ pub struct MetricsCollector<M> {
     /// Running, reachable members that are marked dead.
     false_positives: Incidents,
     /// Reachable members that are marked dead as a delayed effect of a partition or a stop.
-    stale_deaths: Incidents,
+    post_partition: Incidents,
     /// Running members that are marked dead across a partition.
     partition_deaths: Incidents,
     /// Members that are listed by nodes of another cluster.
@@ -239,7 +239,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 .iter()
                 .any(|entry| matches!(entry.action, Action::Join { name_of: Some(_), .. })),
             false_positives: Incidents::new(max_incidents),
-            stale_deaths: Incidents::new(max_incidents),
+            post_partition: Incidents::new(max_incidents),
             partition_deaths: Incidents::new(max_incidents),
             foreign_members: Incidents::new(max_incidents),
             left_as_failed: Incidents::new(max_incidents),
@@ -333,11 +333,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.dead_or_left.insert(member);
         self.leave_ended(slot, member, None);
         self.false_positives.close(member, now);
-        self.stale_deaths.close(member, now);
+        self.post_partition.close(member, now);
         self.partition_deaths.close(member, now);
         for incidents in [
             &mut self.false_positives,
-            &mut self.stale_deaths,
+            &mut self.post_partition,
             &mut self.partition_deaths,
             &mut self.foreign_members,
             &mut self.left_as_failed,
@@ -390,7 +390,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.called_leave.insert((slot, member));
         self.pending_leaves.insert((member, slot), now);
         self.false_positives.close(member, now);
-        self.stale_deaths.close(member, now);
+        self.post_partition.close(member, now);
         self.partition_deaths.close(member, now);
         self.check_convergence(now);
     }

@@ -17,7 +17,6 @@ pub enum CellKind {
     /// A fixed set of nodes pauses repeatedly.
     Freeze,
     /// Some nodes are partitioned for a while, starting at a random time within a minute.
-    #[serde(rename = "cut")]
     Partition,
 }
 

@@ -160,7 +160,7 @@ pub fn compare(scenario: &Scenario) -> ScenarioResult {
         recount.gauges.iter().filter(|(_, levels)| above(levels)).map(|(metric, _)| *metric);
     let harms = [
         r#""kind":"lost""#,
-        r#""what":"suffers""#,
+        r#""what":"fault started""#,
         r#""what":"service state""#,
         r#""what":"crash","nodes":[""#,
         r#""what":"restart","nodes":[""#,

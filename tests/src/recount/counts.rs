@@ -28,7 +28,7 @@ const ALL: [&str; 30] = [
     "packets.sent",
     "bytes.sent",
     "packets.lost",
-    "packets.cut",
+    "packets.blocked",
     "packets.unheard",
     "stream.bytes.sent",
     "memberlist.tcp.connect",
@@ -61,8 +61,8 @@ impl MetricFamily for Counts {
                 recount.count("bytes.sent", line.number("bytes"));
             }
             "lost" => match line.text("why") {
-                "cut" => recount.count("packets.cut", 1),
-                "nobody there" => recount.count("packets.unheard", 1),
+                "blocked" => recount.count("packets.blocked", 1),
+                "no listener" => recount.count("packets.unheard", 1),
                 _ => recount.count("packets.lost", 1),
             },
             "stream" => {

@@ -10,7 +10,7 @@ type Pair = (String, String);
 
 /// Metrics with incidents.
 const FALSE: &str = "false_positives.episodes";
-const STALE: &str = "stale_deaths.records";
+const POST_PARTITION: &str = "post_partition_false_positives.records";
 const PARTITION: &str = "partition_deaths";
 
 /// The state needed to classify false positives.
@@ -96,8 +96,8 @@ impl FalsePositives {
                     recount.incidents.add_observer(PARTITION, &member, &observer, line.time);
                 recount.count(PARTITION, u64::from(begins));
             } else {
-                recount.count(STALE, 1);
-                recount.incidents.add_observer(STALE, &member, &observer, line.time);
+                recount.count(POST_PARTITION, 1);
+                recount.incidents.add_observer(POST_PARTITION, &member, &observer, line.time);
             }
             return;
         }
@@ -125,7 +125,7 @@ impl MetricFamily for FalsePositives {
                     "false_positives.records",
                     "false_positives.records.healthy_member",
                     "false_positives.records.unimpaired",
-                    STALE,
+                    POST_PARTITION,
                     PARTITION,
                 ] {
                     recount.count(metric, 0);
@@ -134,11 +134,11 @@ impl MetricFamily for FalsePositives {
             ("reach", _) => self.update_partitions(world),
             ("process", what) => {
                 self.update_partitions(world);
-                if what == "recovers" {
+                if what == "fault ended" {
                     self.impaired.insert(slot.to_owned(), line.time);
                 }
                 if what == "stopped" || what == "leaves" {
-                    for metric in [FALSE, STALE, PARTITION] {
+                    for metric in [FALSE, POST_PARTITION, PARTITION] {
                         recount.incidents.close(metric, line.text("node"), line.time);
                     }
                 }
@@ -149,7 +149,7 @@ impl MetricFamily for FalsePositives {
                     self.declared.insert((line.text("node").to_owned(), member), *since);
                 }
             }
-            ("suspicion", "accuses") => {
+            ("suspicion", "suspected") => {
                 let member = line.text("about").to_owned();
                 let Some(subject) = world.owner(&member) else { return };
                 let since = line.time.saturating_sub(line.number("after_ns"));
@@ -165,7 +165,7 @@ impl MetricFamily for FalsePositives {
                     (_, "alive") => {
                         recount.incidents.remove_observer(slot, line.time, |metric, member| {
                             member == line.text("about")
-                                && [FALSE, STALE, PARTITION].contains(&metric)
+                                && [FALSE, POST_PARTITION, PARTITION].contains(&metric)
                         });
                     }
                     _ => {}

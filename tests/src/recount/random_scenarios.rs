@@ -302,7 +302,7 @@ fn write(action: &str, draws: &Draws) -> String {
                 "partition: {{groups: [{}, {others}], direction: {}, streams: {}}}",
                 fixed_selector(who),
                 ["both", "both", "to", "from"][n as usize % 4],
-                pick(flips[1], "open", "cut"),
+                pick(flips[1], "open", "blocked"),
             ))
         }
         "block" => condition(format!(

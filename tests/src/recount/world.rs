@@ -278,8 +278,8 @@ impl World {
                 node.says = Some(line.clone());
             }
             "leaves" => node.called_leave = true,
-            "suffers" => drop(node.faults.insert(line.text("fault").to_owned())),
-            "recovers" => drop(node.faults.remove(line.text("fault"))),
+            "fault started" => drop(node.faults.insert(line.text("fault").to_owned())),
+            "fault ended" => drop(node.faults.remove(line.text("fault"))),
             _ => {}
         }
     }

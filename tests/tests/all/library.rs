@@ -27,7 +27,7 @@ const fn flip(
 const FLIPS: &[VerdictFlip] = &[
     flip("first-crash", "cluster.config.suspicion_mult", "8", &["detection.first"]),
     flip(
-        "zone-cut",
+        "zone-partition",
         "cluster.config.retransmit_mult",
         "1",
         &["detection.all", "dissemination.t100"],
@@ -38,7 +38,7 @@ const FLIPS: &[VerdictFlip] = &[
     flip("crash-to-everyone", "cluster.config.suspicion_mult", "8", &["detection.first"]),
     flip("update-straggler", "cluster.config.retransmit_mult", "1", &["dissemination.t999"]),
     flip("partition-heals", "cluster.config.suspicion_mult", "4", &["heal"]),
-    flip("partition-heals", "timeline.cut.for", "60s", &["heal"]),
+    flip("partition-heals", "timeline.split.for", "60s", &["heal"]),
     flip("partition-rejoin", "timeline.rejoin.at", "235s", &["heal"]),
     flip("churn-queues", "cluster.config.gossip_interval", "1s", &["queue.depth"]),
     flip("churn-queues", "timeline.churn.every.mean", "250ms", &["queue.depth"]),
@@ -63,12 +63,17 @@ const FLIPS: &[VerdictFlip] = &[
         "1",
         &["false_positives.episodes"],
     ),
-    flip("all-paths-fail", "cluster.config.suspicion_mult", "3", &["stale_deaths.records"]),
+    flip(
+        "all-paths-fail",
+        "cluster.config.suspicion_mult",
+        "3",
+        &["post_partition_false_positives.records"],
+    ),
     flip(
         "all-paths-fail",
         "cluster.config.suspicion_max_timeout_mult",
         "1",
-        &["stale_deaths.records"],
+        &["post_partition_false_positives.records"],
     ),
     flip("key-rollout", "cluster.groups.old.config.encryption.keys", "[0]", &["convergence"]),
     flip("key-rollout", "cluster.groups.new.config.label", "blue", &["convergence"]),

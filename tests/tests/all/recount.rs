@@ -31,7 +31,7 @@ const COUNTERS: usize = 92;
 /// `query.missed`.
 const INCIDENTS: [&str; 11] = [
     "false_positives.episodes",
-    "stale_deaths.records",
+    "post_partition_false_positives.records",
     "partition_deaths",
     "foreign_members",
     "missed",
@@ -151,7 +151,7 @@ fn incompatible_settings_count_as_a_partition() {
     let rollout = format!("{{nodes: 4}}\ntimeline:\n{}", rollout.collect::<String>());
     let labels = "{groups: [{name: a, nodes: 2, config: {label: x}}, {name: b, nodes: 2}]}\n";
     let counted = |cluster: &str, metric: &str| {
-        let text = format!("version: 1\nname: cut\nduration: 90s\ncluster: {cluster}");
+        let text = format!("version: 1\nname: partition\nduration: 90s\ncluster: {cluster}");
         let (found, outcome, _) = count_twice(&Scenario::parse(&text).expect("a scenario"));
         assert_eq!(differences(&found, &outcome), BTreeMap::default());
         let samples = outcome.samples.iter().filter(|sample| sample.metric.name == metric);

@@ -186,7 +186,7 @@ fn run_checked(plan: &Plan, seed: u64) -> Result<BTreeSet<String>, String> {
     let counter = |name| outcome.counters.iter().find(|c| c.metric.name == name).unwrap().count;
     let accounted_for = checker.counts.delivered
         + counter("packets.lost")
-        + counter("packets.cut")
+        + counter("packets.blocked")
         + counter("packets.unheard")
         + (held.packets - held.blocked) as u64;
     let copies = plan.timeline.iter().any(|e| format!("{:?}", e.action).contains("Duplicate"));

@@ -88,7 +88,7 @@ impl Watch for Accused {
 /// suspects no peers. The latest release treats the error as a missing ack and suspects them.
 #[test]
 fn surprise_27_an_isolated_node_keeps_its_peers_alive() {
-    for (compat, accuses) in [("\"0.2\"", false), ("head", true)] {
+    for (compat, suspects) in [("\"0.2\"", false), ("head", true)] {
         // TCP still works, so fallback pings would succeed.
         let config = "config: {disable_tcp_pings: true}";
         let cluster = format!("preset: serf-lan, nodes: 8, compat: {compat}, {config}");
@@ -96,7 +96,7 @@ fn surprise_27_an_isolated_node_keeps_its_peers_alive() {
         let plan = plan_of(&cluster, "latency: 1ms", "25s", &[down]);
         let (_, accused) = Simulation::run_watched(&plan, 1, Accused::default());
         assert!(accused.probes > 6, "{compat}: {accused:?}");
-        assert_eq!(accused.suspects > 0, accuses, "{compat}: {accused:?}");
+        assert_eq!(accused.suspects > 0, suspects, "{compat}: {accused:?}");
     }
 }
 

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::trace::{
     Expired, Leaves, Member, MemberStatus, Probing, Reconnecting, Refuted, Script, SendRefused,
-    Started, State, Stopped, Suspects, Word,
+    Started, State, Stopped, Suspected, Word,
 };
 
 causes! {
@@ -104,7 +104,7 @@ pub(super) const KINDS: &[Kind] = &[
         ..FALSE_POSITIVE
     },
     Kind {
-        metric: &metrics::STALE_DEATHS,
+        metric: &metrics::POST_PARTITION_FALSE_POSITIVES,
         name: "post-partition false positive",
         thresholds: &[Topic::PostPartition],
         ..FALSE_POSITIVE
@@ -143,8 +143,11 @@ pub(super) const KINDS: &[Kind] = &[
 /// Lists the partitions that never healed, or those that did. Each gets the pair of nodes that stayed
 /// apart the longest.
 fn splits(kind: &Kind, run: &Run, never: bool) -> Vec<Problem> {
-    let deaths =
-        [metrics::PARTITION_DEATHS.name, metrics::STALE_DEATHS.name, metrics::FALSE_POSITIVES.name];
+    let deaths = [
+        metrics::PARTITION_DEATHS.name,
+        metrics::POST_PARTITION_FALSE_POSITIVES.name,
+        metrics::FALSE_POSITIVES.name,
+    ];
     let mut heals = kind.periods(run);
     heals.retain(|heal| heal.until_ns.is_none() == never);
     heals.retain_mut(|heal| {
@@ -174,7 +177,7 @@ fn is_claimed_by(state: Seen<'_, State>, node: &str) -> bool {
 }
 
 /// Returns why the probe failed that made a node suspect a member.
-fn failed_probe(run: &Recording<'_>, suspicion: Seen<'_, Suspects>) -> Option<Blame> {
+fn failed_probe(run: &Recording<'_>, suspicion: Seen<'_, Suspected>) -> Option<Blame> {
     let (name, prober) = (&*suspicion.about, suspicion.slot);
     let (start, end) = (suspicion.time.saturating_sub(suspicion.after_ns), suspicion.time);
     let begun = run.at::<Probing>(prober, 0..=end).rfind(|line| line.about == name);
@@ -277,7 +280,7 @@ fn failed_probes(
             && is_claimed_by(state, line.node())
     });
     let failed = |since| {
-        let all = run.about::<Suspects>(name, since..=state.time);
+        let all = run.about::<Suspected>(name, since..=state.time);
         all.filter(|line| Some(line.incarnation) == state.incarnation)
     };
     let since = began.map_or(0, |line| line.time.saturating_sub(spread::due(run.plan)));

@@ -103,7 +103,7 @@ macro_rules! keys {
 }
 
 keys! {
-    about: State, Suspects, Expired, Conflict, Misaddressed, Member, Unhealthy, StaleInstance, Forgets,
+    about: State, Suspected, Expired, Conflict, Misaddressed, Member, Unhealthy, StaleInstance, Forgets,
         ClientDown, SessionExpired;
     event: Script, Spreads, Alerts
 }

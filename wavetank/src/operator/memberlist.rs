@@ -224,7 +224,7 @@ impl<'p> MemberlistLog<'p> {
     ) -> String {
         let (why, to) = (self.send_error(me, to, packet.len), self.address_text(to));
         let udp = if self.config.compat == Compat::Head { "UDP " } else { "" };
-        let accuses = |target| match packet.messages {
+        let suspects = |target| match packet.messages {
             [one] => {
                 one.kind() == MessageKind::Suspect
                     && one.from() == me
@@ -239,7 +239,7 @@ impl<'p> MemberlistLog<'p> {
             {
                 format!("Failed to send indirect ping: {why} from={}", self.address_text(reply_to))
             }
-            (Primary::Ping { target, .. }, _) if accuses(target) => {
+            (Primary::Ping { target, .. }, _) if suspects(target) => {
                 format!("Failed to send {udp}compound ping and suspect message to {to}: {why}")
             }
             (Primary::Ping { .. }, _) => format!("Failed to send {udp}ping: {why}"),

@@ -45,7 +45,6 @@ pub(super) struct Manifest {
     pub scenario: BaseScenario,
     pub keys: OrderedMap<Vec<String>>,
     pub seeds: Seeds,
-    #[serde(rename = "figures")]
     pub statistics: Vec<String>,
     pub points: Vec<PointFolder>,
 }

@@ -315,7 +315,7 @@ fn memberlist_body(interner: &Interner, event: &swim::Event) -> Option<Body> {
         E::Confirmed { member, from } => Confirmed { about: name(member), by: name(from) }
         E::SuspicionExpired { member, confirmations, expected, since } => Expired { about: name(member), confirmations, expected, since_ns: since.0 }
         E::SuspicionOverruled { member, since } => Overruled { about: name(member), since_ns: since.0 }
-        E::Accused { member, incarnation, after } => Suspects { about: name(member), incarnation, after_ns: after }
+        E::Accused { member, incarnation, after } => Suspected { about: name(member), incarnation, after_ns: after }
         E::Refuted { incarnation, .. } => Refuted { incarnation }
         E::Conflict { member, claimed, .. } => Conflict { about: name(member), address: claimed.ip() }
         E::Health { old, new } => HealthScore { old, new }

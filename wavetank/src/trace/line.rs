@@ -160,8 +160,8 @@ lines! {
         labels: BTreeMap<String, String>, tags: BTreeMap<String, String>
     }
     Leaves "leaves" {}
-    FaultStarted "suffers" { fault: NodeFault }
-    FaultEnded "recovers" { fault: NodeFault }
+    FaultStarted "fault started" { fault: NodeFault }
+    FaultEnded "fault ended" { fault: NodeFault }
     Script { event: String, what: ScriptStep, for_ns: Option<Nanos>, every_ns: Option<Nanos>, name_of: Option<String>, nodes: Vec<Name> }
     Reach { groups: Vec<Vec<Name>>, apart: Vec<(u32, u32)> }
     RoundTrips { groups: Vec<Vec<Name>>, round_trips_ns: Vec<Vec<Nanos>> }
@@ -184,7 +184,7 @@ lines! {
     Probing "begun" { about: Name, seq: u32, health: u32 }
     NoDirectAck "no direct ack" { about: Name }
     Probed { what: ProbeEnd, about: Name, after_ns: Nanos }
-    Suspects "accuses" { about: Name, incarnation: u32, after_ns: Nanos }
+    Suspected "suspected" { about: Name, incarnation: u32, after_ns: Nanos }
     Confirmed "confirmed" { about: Name, by: Name }
     Expired "expired" { about: Name, confirmations: u32, expected: u32, since_ns: Nanos }
     Overruled "overruled" { about: Name, since_ns: Nanos }
@@ -362,7 +362,7 @@ words! {
     RejectReason { Self::Label(_) => "label", Self::Key | Self::Encrypted | Self::Plaintext => "key" }
     Option<DropReason> {
         Some(DropReason::Loss) => "loss", Some(DropReason::Corrupt) => "corrupt",
-        Some(DropReason::QueueFull) => "queue full", Some(DropReason::Blocked) => "cut", None => "nobody there"
+        Some(DropReason::QueueFull) => "queue full", Some(DropReason::Blocked) => "blocked", None => "no listener"
     }
     StreamKind { Self::Ping => "ping", Self::State => "push/pull", Self::Message => "gossip" }
     StreamStage {

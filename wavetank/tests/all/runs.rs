@@ -113,7 +113,7 @@ fn means_weight_each_member_by_its_uptime() {
 fn the_report_states_a_partition_length_only_if_one_event_defines_it() {
     let page = |repeats: &str, other: &str| {
         let text = format!(
-            "{{version: 1, name: cut, duration: 9s, cluster: {{nodes: 4}}, timeline: [\
+            "{{version: 1, name: partition, duration: 9s, cluster: {{nodes: 4}}, timeline: [\
              {{at: 1s, for: 1s{repeats}, partition: {{nodes: node-1}}}}{other}]}}"
         );
         Scenario::parse(&text).expect("a scenario").run().expect("a report").html(&[])
@@ -181,8 +181,8 @@ fn invalid_overrides_report_an_error_with_a_suggestion() {
         error(small().set("cluster.config.gosip_nodes", 2)).contains("did you mean `gossip_nodes`")
     );
     assert!(error(small().set("duration", "soon")).contains("--set"));
-    let unknown = Scenario::builtin("zone-cutt").expect_err("an error").to_string();
-    assert!(unknown.contains("did you mean `zone-cut`"), "{unknown}");
+    let unknown = Scenario::builtin("zone-partitionn").expect_err("an error").to_string();
+    assert!(unknown.contains("did you mean `zone-partition`"), "{unknown}");
     let report = small().nodes(4).seeds(7..9).run().expect("a report");
     assert_eq!(report.runs.iter().map(|r| r.seed).collect::<Vec<_>>(), [7, 8]);
 }
@@ -191,7 +191,7 @@ fn invalid_overrides_report_an_error_with_a_suggestion() {
 fn thresholds_map_to_their_source_lines() {
     let checked = small().check().expect("a plan");
     assert_eq!(small().threshold_lines(&checked.thresholds), [10, 11, 12]);
-    let builtin = Scenario::builtin("zone-cut").expect("a scenario");
+    let builtin = Scenario::builtin("zone-partition").expect("a scenario");
     let lines = builtin.threshold_lines(&builtin.check().expect("a plan").thresholds);
     let text: Vec<&str> = builtin.text().lines().collect();
     assert!(lines.iter().all(|&l| l > 0 && text[l as usize - 1].contains('"')), "{lines:?}");

@@ -103,7 +103,7 @@ fn the_reconnect_loop_recovers_failed_members() {
     let report = run(
         LAN,
         "400s",
-        "  - {at: 10s, for: 120s, id: cut, partition: {groups: [{pick: 4}, rest]}}
+        "  - {at: 10s, for: 120s, id: split, partition: {groups: [{pick: 4}, rest]}}
   - {at: 300s, crash: {nodes: node-05}}
   - {at: 330s, restart: {nodes: node-05}}
 ",

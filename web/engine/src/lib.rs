@@ -115,7 +115,7 @@ fn reply(question: Question, runs: &str) -> Result<String, String> {
             let (report, _) = pooled(&scenario, runs)?;
             let by_run =
                 |metric| MetricByRun::of(&answers::only_about(&report, &subject, metric), metric);
-            json!({ "figure": metrics::metric(&metric).map(by_run) }).to_string()
+            json!({ "basis": metrics::metric(&metric).map(by_run) }).to_string()
         }
         Question::Report { scenario, name, before, .. } => {
             report(&scenario, runs, &name, before.as_ref())?.to_string()

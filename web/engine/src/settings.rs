@@ -16,7 +16,7 @@ pub fn all() -> Value {
         "version": env!("CARGO_PKG_VERSION"),
         "presets": presets.collect::<Vec<_>>(),
         "settings": settings.collect::<Vec<_>>(),
-        "verbs": actions.collect::<Vec<_>>(),
+        "actions": actions.collect::<Vec<_>>(),
     })
 }
 

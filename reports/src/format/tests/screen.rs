@@ -102,7 +102,7 @@ fn the_verdict_warns_about_problems_that_no_threshold_catches() {
             let mut outcome = outcome(seed, Some(9 * SECOND), 0);
             let heal = Sample {
                 metric: &metrics::HEAL,
-                occurrence: "cut".into(),
+                occurrence: "split".into(),
                 ..outcome.samples[0].clone()
             };
             outcome.samples.push(Sample { value: None, ..heal });
@@ -209,7 +209,11 @@ fn post_partition_false_positives_are_shown_separately() {
         render(&report, Format::Text, &RenderOptions::default())
     };
     // The suspicion came from a member that was itself partitioned.
-    let text = said(run_with(&[(&metrics::STALE_DEATHS, 2)], &metrics::CONVERGENCE, Some(SECOND)));
+    let text = said(run_with(
+        &[(&metrics::POST_PARTITION_FALSE_POSITIVES, 2)],
+        &metrics::CONVERGENCE,
+        Some(SECOND),
+    ));
     assert!(text.contains("2 (false positives after a partition or restart)"), "{text}");
     assert!(text.contains("(excludes post-partition cases)"), "{text}");
 }
@@ -492,7 +496,7 @@ fn excused_and_pending_counts_appear_in_every_summary() {
 /// The metrics that list individual incidents.
 const TROUBLES: [&str; 7] = [
     "false_positives.episodes",
-    "stale_deaths.records",
+    "post_partition_false_positives.records",
     "missed",
     "event.missed",
     "left_as_failed",

@@ -165,14 +165,14 @@ pub fn studies() -> Vec<(&'static str, Study)> {
     let percents: Vec<&str> = percents.iter().map(String::as_str).collect();
     let wide: (&str, &[&str]) = ("network.loss", &percents);
     vec![
-        ("one", study("zone-cut", &[gossip], 20, limits)),
-        ("one-never", study_with_misses("zone-cut", &[nodes], 3, &[])),
-        ("two", study_with_misses("zone-cut", &[gossip, probe], 20, limits)),
-        ("two-bare", study("zone-cut", &[loss, mult], 5, &[])),
-        ("names", study_with_misses("zone-cut", &[preset], 20, limits)),
-        ("names-numbers", study("zone-cut", &[preset, gossip], 5, limits)),
-        ("three", study_with_misses("zone-cut", &[gossip, probe, mult], 3, limits)),
-        ("four", study("zone-cut", &[gossip, mult, pause, loss], 2, limits)),
-        ("wide", study_with_misses("zone-cut", &[wide, nodes], 2, &[])),
+        ("one", study("zone-partition", &[gossip], 20, limits)),
+        ("one-never", study_with_misses("zone-partition", &[nodes], 3, &[])),
+        ("two", study_with_misses("zone-partition", &[gossip, probe], 20, limits)),
+        ("two-bare", study("zone-partition", &[loss, mult], 5, &[])),
+        ("names", study_with_misses("zone-partition", &[preset], 20, limits)),
+        ("names-numbers", study("zone-partition", &[preset, gossip], 5, limits)),
+        ("three", study_with_misses("zone-partition", &[gossip, probe, mult], 3, limits)),
+        ("four", study("zone-partition", &[gossip, mult, pause, loss], 2, limits)),
+        ("wide", study_with_misses("zone-partition", &[wide, nodes], 2, &[])),
     ]
 }

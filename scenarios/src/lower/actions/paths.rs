@@ -86,7 +86,7 @@ pub(super) static ACTIONS: &[ActionSpec] = &[
             "nodes": ValueType::Definition("selector"), "Nodes to isolate from the rest. Set either `nodes` or `groups`.";
             "groups" required "[{zone: west}, rest]": ValueType::Definition("sides"), "Two or more selectors, one per side. The last can be `rest`.";
             "direction": ValueType::Word(&["both", "to", "from"]), "`to` blocks only traffic to the first group. `from` blocks only traffic from it.";
-            "streams": ValueType::Word(&["cut", "open"]), "`open` blocks only UDP and lets TCP through.";
+            "streams": ValueType::Word(&["blocked", "open"]), "`open` blocks only UDP and lets TCP through.";
         }],
         read: |v| v.partition(),
         ..NETWORK_FAULT
@@ -216,7 +216,7 @@ impl<'t> ActionReader<'t> {
         let direction = self.word("direction", [Direction::Both, Direction::To, Direction::From]);
         let streams_open = self.word("streams", [false, true]);
         if streams_open && self.has_ring() {
-            self.warn_ring_uses_tcp("streams", "use `streams: cut`");
+            self.warn_ring_uses_tcp("streams", "use `streams: blocked`");
         }
         let partition = Action::Partition { groups, rest, direction, streams_open };
         (self.fields.whole.cx.error_count() == errors_before).then_some(partition)

@@ -211,7 +211,7 @@ fn parallel_output_is_a_resumable_command() {
 #[test]
 fn job_names_are_valid_on_every_system() {
     for (name, wanted) in [
-        ("zone-cut", "zone-cut"),
+        ("zone-partition", "zone-partition"),
         ("  Über Zone__3 ", "ber-zone-3"),
         ("...", "sweep"),
         (&"x".repeat(99), &"x".repeat(40)),

@@ -215,7 +215,7 @@ mod tests {
     fn a_reconnection_ends_when_the_first_node_marks_the_member_alive() {
         let mut members = Members::new(8);
         failed_at(&mut members, &[Slot(0), Slot(1)]);
-        members.partition_ended("cut", Time(100), |_, _| Some(Slot(3)));
+        members.partition_ended("split", Time(100), |_, _| Some(Slot(3)));
         members.partition_ended("other", Time(150), |_, _| Some(Slot(3)));
         members.change_status(
             Slot(1),
@@ -236,7 +236,7 @@ mod tests {
         let all = members.finish();
         assert_eq!(all.len(), 1);
         assert_eq!((all[0].0, all[0].1, all[0].2.value), (M, Some(MemberId(1)), Some(30)));
-        assert_eq!(all[0].2.occurrence, "cut");
+        assert_eq!(all[0].2.occurrence, "split");
         assert!(members.failed.is_empty());
     }
 

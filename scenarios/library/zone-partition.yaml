@@ -2,7 +2,7 @@
 #
 # This scenario also shows the most common keys in a scenario file.
 version: 1
-name: zone-cut
+name: zone-partition
 description: A crash, a 4-second zone partition and an update
 seed: 1                        # optional, default 1
 seeds: 20                      # optional, default 1: number of runs, starting at `seed`

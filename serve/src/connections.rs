@@ -179,7 +179,7 @@ impl Server<'_> {
         match self.connections.remove(&id).map(|connection| connection.phase) {
             Some(Phase::Waiting(slot)) => self.cluster.sim.lan_mut().close_from_real((slot, id)),
             Some(Phase::Dialing(_, dial)) => {
-                self.cluster.sim.lan_mut().reply_from_real(dial, Err(why))
+                self.cluster.sim.lan_mut().reply_from_real(dial, Err(why));
             }
             Some(Phase::Receiving | Phase::Replying(_)) | None => {}
         }

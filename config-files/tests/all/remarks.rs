@@ -11,7 +11,7 @@ fn changed(product: Product) -> Config {
     let mut config = kit::read(product, empty(product)).config;
     match product {
         Product::Serf => {
-            config.serf.as_mut().expect("Serf is enabled").reconnect_interval = 7_000_000_000
+            config.serf.as_mut().expect("Serf is enabled").reconnect_interval = 7_000_000_000;
         }
         Product::Nomad => config.serf.as_mut().expect("Serf is enabled").rejoin_after_leave ^= true,
         Product::Docker => config.udp_buffer_size = 1300,

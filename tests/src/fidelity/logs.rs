@@ -71,7 +71,7 @@ impl Watch for Logs {
             }
             watch::Event::Serf(step) => self.on_serf(context, step),
             watch::Event::Script { entry: event, slots, .. } => {
-                self.begins.push((context.now, event.to_owned(), slots.to_vec()))
+                self.begins.push((context.now, event.to_owned(), slots.to_vec()));
             }
             _ => {}
         }

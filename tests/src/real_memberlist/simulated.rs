@@ -233,7 +233,7 @@ mod tests {
                     }
                 }
                 watch::Event::Sent { .. } => {
-                    self.packets_after += u32::from(self.last == Some((context.now, context.slot)))
+                    self.packets_after += u32::from(self.last == Some((context.now, context.slot)));
                 }
                 _ => {}
             }

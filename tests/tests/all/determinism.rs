@@ -216,13 +216,13 @@ impl Watch for SlotHistories {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Sent { to, packet, .. } => {
-                self.note(context, format!("sent to {to}: {}", content(context, packet)))
+                self.note(context, format!("sent to {to}: {}", content(context, packet)));
             }
             watch::Event::Delivered { from, packet } => {
-                self.note(context, format!("from {from}: {}", content(context, packet)))
+                self.note(context, format!("from {from}: {}", content(context, packet)));
             }
             watch::Event::Lost { to, why, .. } => {
-                self.note(context, format!("lost to {to}: {why:?}"))
+                self.note(context, format!("lost to {to}: {why:?}"));
             }
             watch::Event::Swim(event) => {
                 let what = match event {
@@ -240,7 +240,7 @@ impl Watch for SlotHistories {
                 self.note(context, what);
             }
             watch::Event::Stream { to, step } => {
-                self.note(context, format!("stream to {to}: {step:?}"))
+                self.note(context, format!("stream to {to}: {step:?}"));
             }
             _ => {}
         }

@@ -388,91 +388,62 @@ impl Watch for Log<'_> {
     }
 
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let now = context.now;
         match event {
-            watch::Event::Program(record) => {
-                if context.slot == self.slot
-                    && let Some((level, text)) =
-                        consul::log_line(&self.plan.cluster, context, record)
-                {
-                    self.write(context.now, level, text);
-                }
-            }
-            watch::Event::App(step) => {
-                let AppStep::Event(event) = step else { return };
+            watch::Event::App(AppStep::Event(event)) => {
                 let Self { names, plan, notifications, .. } = self;
                 let peer =
                     names.entry(context.slot).or_insert_with(|| plan.cluster.name(context.slot));
                 notifications.on_event(context, peer, event);
             }
-            watch::Event::Serf(step) => self.on_serf(context, step),
+            watch::Event::Process { member, started } => self.on_process(context, member, started),
+            watch::Event::Script { entry, slots, .. } => self.on_script(now, entry, slots),
+            // The remaining events matter only at this node.
+            _ if context.slot != self.slot => {}
+            watch::Event::Program(record) => {
+                if let Some((level, text)) = consul::log_line(&self.plan.cluster, context, record) {
+                    self.write(now, level, text);
+                }
+            }
+            watch::Event::Serf(SerfStep::Event(event)) => self.on_serf(context, event),
             watch::Event::Swim(event) => {
-                if context.slot == self.slot
-                    && let Some((level, text)) =
-                        self.memberlist.event_line(context.interner, self.me, event)
+                if let Some((level, text)) =
+                    self.memberlist.event_line(context.interner, self.me, event)
                 {
-                    self.log_memberlist(context.now, level, text);
+                    self.log_memberlist(now, level, text);
                 }
             }
-            watch::Event::Delivered { packet, .. } => {
-                if context.slot == self.slot {
-                    self.memberlist.delivered(packet);
-                }
-            }
-            watch::Event::Refused { to, packet } => {
-                if context.slot == self.slot {
-                    self.send_failed(context, to, packet);
-                }
-            }
+            watch::Event::Delivered { packet, .. } => self.memberlist.delivered(packet),
+            watch::Event::Refused { to, packet } => self.send_failed(context, to, packet),
             watch::Event::Accepted { stream, from, token } => {
-                if context.slot == self.slot
-                    && let Some(text) = self.memberlist.accepted(stream, from, token)
-                {
-                    self.log_memberlist(context.now, Level::Debug, text);
+                if let Some(text) = self.memberlist.accepted(stream, from, token) {
+                    self.log_memberlist(now, Level::Debug, text);
                 }
             }
             watch::Event::Unreadable { from, why } => {
-                if context.slot == self.slot {
-                    let text = self.memberlist.unreadable(from, why);
-                    self.log_memberlist(context.now, Level::Err, text);
-                }
+                let text = self.memberlist.unreadable(from, why);
+                self.log_memberlist(now, Level::Err, text);
             }
             watch::Event::JoinCalled(through) => {
-                let Some(serf) = self.memberlist.config.serf.filter(|_| context.slot == self.slot)
-                else {
-                    return;
-                };
+                let Some(serf) = self.memberlist.config.serf else { return };
                 let addresses: Vec<String> =
                     through.iter().map(|&a| self.memberlist.address_text(a)).collect();
                 let (addresses, replay) = (addresses.join(" "), serf.replay_on_join);
                 let text = format_args!("joining: [{addresses}] replay: {replay}");
-                self.log_agent(context.now, Level::Info, text);
+                self.log_agent(now, Level::Info, text);
             }
-            watch::Event::Process { member: name, started } => {
-                self.on_process(context, name, started)
-            }
-            watch::Event::ProcessInfo { config, .. } => {
-                if context.slot == self.slot {
-                    self.memberlist.config = config.clone();
-                }
-            }
+            watch::Event::ProcessInfo { config, .. } => self.memberlist.config = config.clone(),
             watch::Event::LeaveCalled => {
-                if context.slot == self.slot {
-                    (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
-                    self.log_agent(context.now, Level::Info, "requesting graceful leave from Serf");
-                }
+                (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
+                self.log_agent(now, Level::Info, "requesting graceful leave from Serf");
             }
-            watch::Event::Script { entry, slots, .. } => self.on_script(context.now, entry, slots),
             _ => {}
         }
     }
 }
 
 impl Log<'_> {
-    fn on_serf(&mut self, context: EventContext<'_>, step: SerfStep<'_>) {
-        let SerfStep::Event(event) = step else { return };
-        if context.slot != self.slot {
-            return;
-        }
+    fn on_serf(&mut self, context: EventContext<'_>, event: &serf::Event) {
         let EventContext { now, payloads, .. } = context;
         match *event {
             serf::Event::KeyQuery { operation, error } => self.key_query(now, operation, error),

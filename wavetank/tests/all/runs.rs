@@ -64,7 +64,8 @@ timeline:
 fn watching_a_run_does_not_change_it() {
     let report = small().run().expect("a report");
     for run in &report.runs {
-        let outcome = Simulation::run(&small().seed(run.seed).check().unwrap().plan, run.seed);
+        let outcome =
+            Simulation::run(&small().seed(run.seed).check().expect("valid").plan, run.seed);
         assert_eq!(outcome.digest, run.digest, "seed {}", run.seed);
     }
 }

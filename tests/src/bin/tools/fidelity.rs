@@ -1,5 +1,7 @@
 //! `make fidelity`: simulates the measured cases and prints the comparison.
 
+use std::process::ExitCode;
+
 use wavetank_tests::{
     fidelity::{
         agents, cases, counts,
@@ -8,7 +10,7 @@ use wavetank_tests::{
     real_serf::compare,
 };
 
-pub fn main() {
+pub fn main() -> ExitCode {
     let mut replicate_count = 200;
     let mut only: Option<String> = None;
     let mut args = crate::args();
@@ -20,7 +22,7 @@ pub fn main() {
             ("--only", Some(name)) => only = Some(name),
             _ => {
                 eprintln!("usage: tools fidelity [--replicates N] [--only SUBSTRING]");
-                std::process::exit(2);
+                return ExitCode::from(2);
             }
         }
     }
@@ -46,6 +48,7 @@ pub fn main() {
     let judgement = table::judge(&rows);
     print!("{}\n{judgement}", table::markdown(&rows, &judgement));
     if !table::holds(&rows, &judgement) {
-        std::process::exit(1);
+        return ExitCode::from(1);
     }
+    ExitCode::SUCCESS
 }

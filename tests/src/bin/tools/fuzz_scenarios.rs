@@ -2,6 +2,7 @@
 //! panicking.
 
 use std::{
+    process::ExitCode,
     sync::atomic::{AtomicU64, Ordering},
     time::{Duration, Instant},
 };
@@ -12,7 +13,7 @@ use wavetank_tests::fuzz;
 /// Inputs that take longer than this are reported as failures.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-pub fn main() {
+pub fn main() -> ExitCode {
     let (mut inputs, mut seed, mut only) = (1_000_000, 1, None);
     let mut args = crate::args();
     while let Some(arg) = args.next() {
@@ -22,14 +23,14 @@ pub fn main() {
             ("--only", Some(n)) => only = Some(n),
             _ => {
                 eprintln!("usage: tools fuzz-scenarios [--inputs N] [--seed S] [--only NUMBER]");
-                std::process::exit(2);
+                return ExitCode::from(2);
             }
         }
     }
     if let Some(number) = only {
         let text = fuzz::input(seed, number);
         println!("{text}\n{}", fuzz::check_input(&text));
-        return;
+        return ExitCode::SUCCESS;
     }
     let (accepted, findings) = (AtomicU64::new(0), AtomicU64::new(0));
     (0..inputs).into_par_iter().for_each(|number| {
@@ -53,6 +54,7 @@ pub fn main() {
         accepted.into_inner()
     );
     if findings > 0 {
-        std::process::exit(99);
+        return ExitCode::from(99);
     }
+    ExitCode::SUCCESS
 }

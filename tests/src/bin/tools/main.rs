@@ -21,14 +21,14 @@ type Tool = (&'static str, fn() -> ExitCode);
 
 const TOOLS: [Tool; 10] = [
     ("calibration", || calibration::main().report()),
-    ("fidelity", || fidelity::main().report()),
-    ("fuzz-scenarios", || fuzz_scenarios::main().report()),
+    ("fidelity", fidelity::main),
+    ("fuzz-scenarios", fuzz_scenarios::main),
     ("interop", interop::main),
     ("real-alertmanager", real_alertmanager::main),
     ("real-consul", real_consul::main),
     ("real-memberlist", real_memberlist::main),
     ("real-serf", real_serf::main),
-    ("recount", || recount::main().report()),
+    ("recount", recount::main),
     ("tuning", || tuning::main().report()),
 ];
 

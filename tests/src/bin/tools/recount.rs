@@ -1,8 +1,10 @@
 //! `make recount`: recomputes every metric of random scenarios from their traces.
 
+use std::process::ExitCode;
+
 use wavetank_tests::recount::campaign::{self, Campaign};
 
-pub fn main() {
+pub fn main() -> ExitCode {
     let mut campaign = Campaign { scenarios: 2000, seed: 1 };
     let mut only = None;
     let mut args = crate::args();
@@ -17,14 +19,14 @@ pub fn main() {
                 eprintln!(
                     "usage: tools recount [--scenarios N] [--seed S] [--only N | --application N | --consul N]"
                 );
-                std::process::exit(2);
+                return ExitCode::from(2);
             }
         }
     }
     if let Some(scenario) = only {
         println!("{}", scenario.text());
         println!("{}", campaign::compare(&scenario));
-        return;
+        return ExitCode::SUCCESS;
     }
     let verdict = campaign.run();
     println!("{verdict}");
@@ -34,6 +36,7 @@ pub fn main() {
         println!("rarely nonzero: {}", rare.join(", "));
     }
     if !verdict.is_good() || !rare.is_empty() {
-        std::process::exit(99);
+        return ExitCode::from(99);
     }
+    ExitCode::SUCCESS
 }

@@ -14,12 +14,12 @@ use wavetank_protocol::time::MINUTE;
 use wavetank_scenarios::{ConfigKey, ConfigValue, Problems};
 
 use crate::{
-    ExportOptions, Exported, File, Imported, Inexpressible, NoteKind, Origin, Pool, Product,
+    ExportOptions, ExportResult, Exported, File, Imported, NoteKind, Origin, Pool, Product,
     containers::{Container, containers, processes},
     export::{export_settings, label_text},
     flags,
     import_builder::ImportBuilder,
-    keys::{self, Key, KeyMeaning, UnknownKeys, key_of},
+    keys::{self, Key, KeyMeaning, key_of},
     preset_config,
     size::{Size, is_single_host},
     source_files::{Node, NodeKind, Pair, SourceFiles, SourceSpan, span},
@@ -286,14 +286,9 @@ fn apply_flags(flags: Vec<Pair>, builder: &mut ImportBuilder<'_>, state: &mut Im
             None => builder.note_irrelevant(&format!("--{}", flag.key), flag.key_span),
         }
     }
-    keys::read(
-        builder,
-        &of_cluster,
-        "--cluster.",
-        FLAGS,
-        UnknownKeys::Noted,
-        &mut |builder, key, _, flag| read_custom_flag(builder, key, flag, state),
-    );
+    keys::read(builder, &of_cluster, "--cluster.", FLAGS, &mut |builder, key, _, flag| {
+        read_custom_flag(builder, key, flag, state)
+    });
 }
 
 /// Collects peers and rejects any other repeated flag. Returns whether the flag was handled.
@@ -478,46 +473,39 @@ fn read_operator(file: usize, builder: &mut ImportBuilder<'_>, state: &mut Impor
     }
     let is_named = metadata("name").is_some();
     pods.replicas = pods.replicas.or(resource.map(|root| (1, root.span)));
-    keys::read(
-        builder,
-        ours,
-        "spec.",
-        OPERATOR_FIELDS,
-        UnknownKeys::Noted,
-        &mut |builder, key, _, field| {
-            let Pair { key: name, key_span: at, value } = field;
-            match name.as_str() {
-                "replicas" => match value.text().and_then(|t| t.parse::<u32>().ok()) {
-                    Some(count) if count <= 1000 => pods.replicas = Some((count, *at)),
-                    _ => {
-                        pods.replicas = None;
-                        builder.wrong_type(key, value, "a number up to 1000");
-                    }
-                },
-                "forceEnableClusterMode" => pods.force_cluster_mode = value.text() == Some("true"),
-                "additionalPeers" => match &value.kind {
-                    NodeKind::List(named) => {
-                        let name = |peer: &Node| peer.text().unwrap_or_default().to_owned();
-                        pods.additional_peers =
-                            named.iter().map(|peer| (name(peer), peer.span)).collect();
-                    }
-                    _ => builder.wrong_type(key, value, "a list of addresses"),
-                },
-                "additionalArgs" => {
-                    let flag = |argument: &Node| {
-                        let key = argument.get("name")?.text()?.to_owned();
-                        let value = argument.get("value").unwrap_or(argument).clone();
-                        Some(Pair { key, key_span: argument.span, value })
-                    };
-                    apply_flags(value.children().filter_map(flag).collect(), builder, state);
+    keys::read(builder, ours, "spec.", OPERATOR_FIELDS, &mut |builder, key, _, field| {
+        let Pair { key: name, key_span: at, value } = field;
+        match name.as_str() {
+            "replicas" => match value.text().and_then(|t| t.parse::<u32>().ok()) {
+                Some(count) if count <= 1000 => pods.replicas = Some((count, *at)),
+                _ => {
+                    pods.replicas = None;
+                    builder.wrong_type(key, value, "a number up to 1000");
                 }
-                // The chart omits empty values.
-                _ if value.text() == Some("") && (name != "clusterLabel" || !is_named) => {}
-                _ => return false,
+            },
+            "forceEnableClusterMode" => pods.force_cluster_mode = value.text() == Some("true"),
+            "additionalPeers" => match &value.kind {
+                NodeKind::List(named) => {
+                    let name = |peer: &Node| peer.text().unwrap_or_default().to_owned();
+                    pods.additional_peers =
+                        named.iter().map(|peer| (name(peer), peer.span)).collect();
+                }
+                _ => builder.wrong_type(key, value, "a list of addresses"),
+            },
+            "additionalArgs" => {
+                let flag = |argument: &Node| {
+                    let key = argument.get("name")?.text()?.to_owned();
+                    let value = argument.get("value").unwrap_or(argument).clone();
+                    Some(Pair { key, key_span: argument.span, value })
+                };
+                apply_flags(value.children().filter_map(flag).collect(), builder, state);
             }
-            true
-        },
-    );
+            // The chart omits empty values.
+            _ if value.text() == Some("") && (name != "clusterLabel" || !is_named) => {}
+            _ => return false,
+        }
+        true
+    });
     state.pods = Some(pods);
 }
 
@@ -545,11 +533,7 @@ fn add_operator_peers(builder: &mut ImportBuilder<'_>, state: &mut ImportState) 
 }
 
 /// Exports settings as command-line flags.
-pub fn export(
-    _pool: Pool,
-    config: &Config,
-    options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+pub fn export(_pool: Pool, config: &Config, options: ExportOptions<'_>) -> ExportResult {
     let targets = config.gossip_nodes;
     let why = |name: &str| match name {
         "gossip_nodes" if u64::from(targets) > MIN_GOSSIP_NODES => format!(

@@ -8,11 +8,11 @@ use wavetank_applications::Config;
 use wavetank_scenarios::{ConfigValue, Problems};
 
 use crate::{
-    ExportOptions, Exported, File, Form, Imported, Inexpressible, Origin, Pool, Product,
+    ExportOptions, ExportResult, Exported, File, Form, Imported, Origin, Pool, Product,
     export::export_settings,
     flags, hcl,
     import_builder::ImportBuilder,
-    keys::{self, Key, KeyMeaning, UnknownKeys},
+    keys::{self, Key, KeyMeaning},
     preset_config,
     source_files::{Node, Pair, SourceFiles, SourceSpan, span},
     writers,
@@ -74,7 +74,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
                 }
                 is_mtu
             };
-        keys::read(&mut builder, &entries, prefix, KEYS, UnknownKeys::Noted, custom);
+        keys::read(&mut builder, &entries, prefix, KEYS, custom);
     }
     builder.note_rule(
         "",
@@ -145,11 +145,7 @@ fn read_mtu(
 }
 
 /// Exports the MTU as `daemon.json` or as a flag.
-pub fn export(
-    _pool: Pool,
-    config: &Config,
-    options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+pub fn export(_pool: Pool, config: &Config, options: ExportOptions<'_>) -> ExportResult {
     let dashes = if options.form == Form::Flags { "--" } else { "" };
     let key = |name: &str| {
         let fits = u64::from(config.udp_buffer_size) + HEADER_BYTES <= MAX_MTU;

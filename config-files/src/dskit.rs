@@ -21,11 +21,11 @@ use wavetank_protocol::formulas::suspicion_limits;
 use wavetank_scenarios::{ConfigValue, Problems};
 
 use crate::{
-    ExportOptions, Exported, File, Form, Imported, Inexpressible, NoteKind, Origin, Pool, Product,
+    ExportOptions, ExportResult, Exported, File, Form, Imported, NoteKind, Origin, Pool, Product,
     export::{Difference, export_settings, label_text},
     flags,
     import_builder::{ImportBuilder, normalize_go_bool},
-    keys::{self, Key, KeyMeaning, SAME_NAME, UnknownKeys},
+    keys::{self, Key, KeyMeaning, SAME_NAME},
     placeholders::{RENDER_HINT, resolve_placeholders},
     preset_config,
     remarks::append_remarks,
@@ -385,43 +385,36 @@ fn read_keys(
     table: &[Key],
     state: &mut ImportState,
 ) {
-    keys::read(
-        builder,
-        entries,
-        prefix,
-        table,
-        UnknownKeys::Noted,
-        &mut |builder, key, meaning, entry| {
-            if matches!(meaning, Setting(name) if UNRELEASED_SETTINGS.contains(&name)) {
-                let text = "released versions fail to start with this key; it is proposed in \
+    keys::read(builder, entries, prefix, table, &mut |builder, key, meaning, entry| {
+        if matches!(meaning, Setting(name) if UNRELEASED_SETTINGS.contains(&name)) {
+            let text = "released versions fail to start with this key; it is proposed in \
                     grafana/dskit#1034";
-                builder.note(NoteKind::Quirk, key, entry.value.span, text);
+            builder.note(NoteKind::Quirk, key, entry.value.span, text);
+        }
+        let value = &entry.value;
+        match meaning {
+            Custom if matches!(&*entry.key, "join_members" | "join" | TEMPO_JOIN) => {
+                state.joined.read(key, entry.key_span, value);
             }
-            let value = &entry.value;
-            match meaning {
-                Custom if matches!(&*entry.key, "join_members" | "join" | TEMPO_JOIN) => {
-                    state.joined.read(key, entry.key_span, value);
-                }
-                Custom => read_custom(builder, key, value, state),
-                Label if state.is_chart && value.text().is_some_and(|text| text.contains("{{")) => {
-                    let text = "the chart renders this label; simulated packets have no label and \
+            Custom => read_custom(builder, key, value, state),
+            Label if state.is_chart && value.text().is_some_and(|text| text.contains("{{")) => {
+                let text = "the chart renders this label; simulated packets have no label and \
                         are smaller";
+                builder.note(NoteKind::Quirk, key, value.span, text);
+            }
+            Setting(_) if key.starts_with('-') => {
+                let before = state.flag_values.insert(key.to_owned(), value.clone());
+                if let Some(before) = before.filter(|before| before.text() != value.text()) {
+                    let place = builder.sources.place(before.span);
+                    let text = format!("differs from {place}; using this value for all nodes");
                     builder.note(NoteKind::Quirk, key, value.span, text);
                 }
-                Setting(_) if key.starts_with('-') => {
-                    let before = state.flag_values.insert(key.to_owned(), value.clone());
-                    if let Some(before) = before.filter(|before| before.text() != value.text()) {
-                        let place = builder.sources.place(before.span);
-                        let text = format!("differs from {place}; using this value for all nodes");
-                        builder.note(NoteKind::Quirk, key, value.span, text);
-                    }
-                    return false;
-                }
-                _ => return false,
+                return false;
             }
-            true
-        },
-    );
+            _ => return false,
+        }
+        true
+    });
 }
 
 /// Reads the keys that the table marks as `Custom`.
@@ -458,11 +451,7 @@ fn read_flag(flag: &Pair, builder: &mut ImportBuilder<'_>, state: &mut ImportSta
 }
 
 /// Exports the `memberlist:` block and ring settings, as YAML or flags.
-pub fn export(
-    _pool: Pool,
-    config: &Config,
-    options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+pub fn export(_pool: Pool, config: &Config, options: ExportOptions<'_>) -> ExportResult {
     let is_flags = options.form == Form::Flags;
     let key = |name: &str| {
         if is_flags {

@@ -190,6 +190,12 @@ impl ExportSettings {
     }
 }
 
+/// Returns the reminder to set `key`, if gossip is encrypted.
+pub fn encryption_note(config: &Config, key: &str) -> Option<String> {
+    let note = format!("gossip is encrypted, but the key is not exported; set `{key}` yourself");
+    config.encryption.map(|_| note)
+}
+
 /// Returns the cluster label text, or `None` if there is no label. If a label is set but its text
 /// is unknown, adds a note that tells the user to set `key`.
 pub fn label_text<'a>(

@@ -106,7 +106,7 @@ impl Parser<'_> {
                 (Some(b'#' | b'/'), _) if self.is_json => {
                     return self.error_here("comments are not allowed", "remove this comment", "");
                 }
-                (Some(b'#'), _) | (Some(b'/'), Some(b'/')) => self.skip_line(),
+                (Some(b'#'), _) | (Some(b'/'), Some(b'/')) => self.skip_while(|b| b != b'\n'),
                 (Some(b'/'), Some(b'*')) => {
                     let start = self.pos;
                     self.pos += 2;
@@ -125,8 +125,8 @@ impl Parser<'_> {
         }
     }
 
-    fn skip_line(&mut self) {
-        while self.peek().is_some_and(|b| b != b'\n') {
+    fn skip_while(&mut self, is_skipped: impl Fn(u8) -> bool) {
+        while self.peek().is_some_and(&is_skipped) {
             self.pos += 1;
         }
     }
@@ -161,7 +161,7 @@ impl Parser<'_> {
     /// Parses a key, optional labels, and a value or block.
     fn entry(&mut self, depth: usize) -> ParseResult<Pair> {
         let mut keys = vec![self.key()?];
-        let value = loop {
+        let mut value = loop {
             self.skip_blanks()?;
             match self.peek() {
                 Some(b':') if self.is_json => {
@@ -196,7 +196,6 @@ impl Parser<'_> {
             }
         };
         // Wrap the block in one map per label, from the inside out.
-        let mut value = value;
         while keys.len() > 1 {
             let Some((key, key_span)) = keys.pop() else { break };
             let span = SourceSpan { to: value.span.to, ..key_span };
@@ -214,9 +213,7 @@ impl Parser<'_> {
                 Ok((text, self.span_since(start)))
             }
             Some(b) if is_word_start(b) && !self.is_json => {
-                while self.peek().is_some_and(is_word_char) {
-                    self.pos += 1;
-                }
+                self.skip_while(is_word_char);
                 Ok((self.text[start..self.pos].to_owned(), self.span_since(start)))
             }
             _ if self.is_json => {
@@ -252,9 +249,7 @@ impl Parser<'_> {
             }
             Some(b'-' | b'+' | b'.' | b'0'..=b'9') => {
                 self.pos += 1;
-                while self.peek().is_some_and(|b| is_word_char(b) || b == b'+') {
-                    self.pos += 1;
-                }
+                self.skip_while(|b| is_word_char(b) || b == b'+');
                 let at = self.span_since(start);
                 let text = &self.text[at.from..at.to];
                 let number = if self.is_json { json_number(text) } else { number(text) };
@@ -265,9 +260,7 @@ impl Parser<'_> {
                 NodeKind::Scalar { text, plain: true }
             }
             Some(b) if is_word_start(b) => {
-                while self.peek().is_some_and(is_word_char) {
-                    self.pos += 1;
-                }
+                self.skip_while(is_word_char);
                 let at = self.span_since(start);
                 let word = &self.text[at.from..at.to];
                 if self.is_json && word == "null" {
@@ -279,9 +272,7 @@ impl Parser<'_> {
                 }
                 NodeKind::Scalar { text: word.to_owned(), plain: true }
             }
-            _ => {
-                return self.error_here("expected a value", "not a value", "");
-            }
+            _ => return self.error_here("expected a value", "not a value", ""),
         };
         Ok(Node { span: self.span_since(start), kind })
     }
@@ -292,9 +283,7 @@ impl Parser<'_> {
         loop {
             self.skip_blanks()?;
             match self.peek() {
-                None => {
-                    return self.error(open, "unclosed `[`", "opened here", "add `]`");
-                }
+                None => return self.error(open, "unclosed `[`", "opened here", "add `]`"),
                 Some(b']') => {
                     self.pos += 1;
                     return Ok(items);
@@ -428,9 +417,7 @@ impl Parser<'_> {
         let indented = self.peek() == Some(b'-');
         self.pos += usize::from(indented);
         let name = self.pos;
-        while self.peek().is_some_and(is_word_char) {
-            self.pos += 1;
-        }
+        self.skip_while(is_word_char);
         let name = &self.text[name..self.pos];
         let opening = self.span_since(start);
         if self.peek() == Some(b'\r') {
@@ -449,7 +436,7 @@ impl Parser<'_> {
                 let help = format!("add `{name}` on its own line");
                 return self.error(opening, "unterminated heredoc", label, &help);
             }
-            self.skip_line();
+            self.skip_while(|b| b != b'\n');
             let line = self.text[from..self.pos].trim_end_matches('\r');
             if line.trim() == name {
                 break;

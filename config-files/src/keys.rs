@@ -7,7 +7,7 @@
 use wavetank_scenarios::{ConfigKey, ConfigValue, nearest};
 
 use crate::{
-    NoteKind,
+    NoteKind, Product,
     import_builder::ImportBuilder,
     placeholders::resolve_placeholders,
     source_files::{Node, NodeKind, Pair},
@@ -102,7 +102,7 @@ pub fn takes_value(table: &[Key], flag: &str) -> Option<bool> {
 
 /// How to handle a key that is not in the table.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum UnknownKeys {
+enum UnknownKeys {
     /// Report an error, because the product would fail to start.
     Refused,
     /// Add a note.
@@ -117,6 +117,19 @@ pub type CustomReader<'o, 'a> =
 /// Reads the entries of a map using `table`. Messages prepend `prefix`, such as the enclosing
 /// block's name, to each key.
 pub fn read<'a, 'p>(
+    builder: &mut ImportBuilder<'a>,
+    entries: impl IntoIterator<Item = &'p Pair>,
+    prefix: &str,
+    table: &[Key],
+    custom: CustomReader<'_, 'a>,
+) {
+    // Only the Serf agent refuses to start with an unknown key at the top level.
+    let unknown_keys =
+        if builder.product == Product::Serf { UnknownKeys::Refused } else { UnknownKeys::Noted };
+    read_entries(builder, entries, prefix, table, unknown_keys, custom);
+}
+
+fn read_entries<'a, 'p>(
     builder: &mut ImportBuilder<'a>,
     entries: impl IntoIterator<Item = &'p Pair>,
     prefix: &str,
@@ -207,7 +220,7 @@ fn read_block<'a>(
     };
     match &block.kind {
         NodeKind::Map(pairs) => {
-            read(builder, pairs, &format!("{key}."), table, unknown_keys, custom);
+            read_entries(builder, pairs, &format!("{key}."), table, unknown_keys, custom);
         }
         _ => builder.wrong_type(key, value, "a block"),
     }

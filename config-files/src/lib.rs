@@ -114,6 +114,9 @@ fn problem(files: &[File<'_>], at: SourceSpan, message: String, help: &str) -> P
     sources.into_problems()
 }
 
+/// The exported configuration, or the settings that the product cannot express.
+pub type ExportResult = Result<Exported, Vec<Inexpressible>>;
+
 /// Exports the settings that differ from the product's defaults, in the product's syntax.
 ///
 /// # Errors
@@ -125,13 +128,13 @@ pub fn export(
     pool: Pool,
     config: &Config,
     options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+) -> ExportResult {
     let (_, write) = reader_and_writer(product);
     write(pool, config, options)
 }
 
 type Import = fn(&[File<'_>], Pool) -> Result<Imported, Problems>;
-type Export = fn(Pool, &Config, ExportOptions<'_>) -> Result<Exported, Vec<Inexpressible>>;
+type Export = fn(Pool, &Config, ExportOptions<'_>) -> ExportResult;
 
 /// Returns the settings of a preset. Panics if the preset does not exist.
 fn preset_config(preset: &str) -> &'static Config {

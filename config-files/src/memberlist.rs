@@ -13,11 +13,11 @@ use wavetank_scenarios::{
 };
 
 use crate::{
-    ExportOptions, Exported, File, Form, Imported, Inexpressible, Pool, Product,
+    ExportOptions, ExportResult, Exported, File, Form, Imported, Pool, Product,
     export::{ExportSettings, export_settings, label_text},
     hcl,
     import_builder::ImportBuilder,
-    keys::{self, Key, KeyMeaning, UnknownKeys, key_of},
+    keys::{self, Key, KeyMeaning, key_of},
     preset_config,
     remarks::append_remarks,
     source_files::{Pair, SourceFiles, span},
@@ -121,7 +121,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             continue;
         }
         let custom = &mut read_nanoseconds;
-        keys::read(&mut builder, root.pairs(), "", &FIELDS, UnknownKeys::Noted, custom);
+        keys::read(&mut builder, root.pairs(), "", &FIELDS, custom);
     }
     builder.finish()
 }
@@ -164,11 +164,7 @@ fn go_duration(nanos: u64) -> String {
 
 /// Exports settings as Go source or JSON. Go source starts from the closest profile. See
 /// [`crate::export`].
-pub fn export(
-    _pool: Pool,
-    config: &Config,
-    options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+pub fn export(_pool: Pool, config: &Config, options: ExportOptions<'_>) -> ExportResult {
     let is_json = options.form == Form::Json;
     let serf = config.serf.filter(|_| !is_json).map(|_| serf::Config::library());
     let settings_over = |preset: &str| {

@@ -5,11 +5,11 @@ use wavetank_applications::Config;
 use wavetank_scenarios::Problems;
 
 use crate::{
-    ExportOptions, Exported, File, Imported, Inexpressible, Pool, Product,
-    export::export_settings,
+    ExportOptions, ExportResult, File, Imported, Pool, Product,
+    export::{encryption_note, export_settings},
     hcl,
     import_builder::ImportBuilder,
-    keys::{self, AUTOPILOT, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME, UnknownKeys},
+    keys::{self, AUTOPILOT, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME},
     preset_config, servers,
     size::Size,
     source_files::{Node, SourceFiles},
@@ -75,26 +75,18 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let mut builder =
         ImportBuilder::new(sources, Product::Nomad, pool, "nomad", "memberlist-wan", key);
     for tree in &trees {
-        keys::read(
-            &mut builder,
-            tree.pairs(),
-            "",
-            TOP,
-            UnknownKeys::Noted,
-            &mut |builder, key, _, entry| {
-                servers::read(builder, key, entry);
-                if key == "server.enabled" {
-                    builder.servers.has_server = entry.value.text() == Some("true");
-                }
-                let servers: Option<u32> = entry.value.text().and_then(|text| text.parse().ok());
-                let servers =
-                    servers.filter(|count| key == "server.bootstrap_expect" && *count > 0);
-                if let Some(servers) = servers {
-                    builder.size = Some(Size::new(servers, format!("`{key}`"), entry.key_span));
-                }
-                servers.is_some()
-            },
-        );
+        keys::read(&mut builder, tree.pairs(), "", TOP, &mut |builder, key, _, entry| {
+            servers::read(builder, key, entry);
+            if key == "server.enabled" {
+                builder.servers.has_server = entry.value.text() == Some("true");
+            }
+            let servers: Option<u32> = entry.value.text().and_then(|text| text.parse().ok());
+            let servers = servers.filter(|count| key == "server.bootstrap_expect" && *count > 0);
+            if let Some(servers) = servers {
+                builder.size = Some(Size::new(servers, format!("`{key}`"), entry.key_span));
+            }
+            servers.is_some()
+        });
     }
     builder.note_rule(
         "",
@@ -105,11 +97,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
 }
 
 /// Exports Nomad configuration. See [`crate::export`].
-pub fn export(
-    _pool: Pool,
-    config: &Config,
-    options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+pub fn export(_pool: Pool, config: &Config, options: ExportOptions<'_>) -> ExportResult {
     let key = |name: &str| keys::key_of(TOP, name);
     let why = |_: &str| "Nomad does not expose gossip tuning".to_owned();
     let default = preset_config("nomad");
@@ -117,10 +105,6 @@ pub fn export(
     servers::export(Product::Nomad, &mut settings, options);
     settings.check_label(config);
     let mut comments = settings.comments(options)?;
-    if config.encryption.is_some() {
-        let text =
-            "gossip is encrypted, but the key is not exported; set `server.encrypt` yourself";
-        comments.push(text.to_owned());
-    }
+    comments.extend(encryption_note(config, "server.encrypt"));
     Ok(hcl_or_json(&settings, comments, options))
 }

@@ -17,7 +17,7 @@ use crate::{
     containers::{Container, containers},
     flags, hcl,
     import_builder::{ImportBuilder, normalize_go_bool},
-    keys::{self, JOIN, Key, KeyMeaning, UnknownKeys},
+    keys::{self, JOIN, Key, KeyMeaning},
     preset_config, servers,
     size::Size,
     source_files::{Node, Pair, SourceFiles, SourceSpan},
@@ -97,7 +97,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
                 || read_reconnect_timeout(builder, key, meaning, entry)
                 || definitions.take(key, entry)
         };
-        keys::read(&mut builder, tree.pairs(), "", &table, UnknownKeys::Noted, custom);
+        keys::read(&mut builder, tree.pairs(), "", &table, custom);
     }
     for (index, _) in files.iter().enumerate().filter(|(_, file)| has_flags(file)) {
         read_flags(&mut builder, index, only_flags, pool);
@@ -185,7 +185,7 @@ fn read_flags(builder: &mut ImportBuilder<'_>, file: usize, only_flags: bool, po
             "bootstrap-expect" if read_servers(builder, &key, &flag, pool) => {}
             name if keys::each_key(FLAGS).any(|(known, _)| known == name) => {
                 let custom = &mut |_: &mut ImportBuilder<'_>, _: &str, _, _: &Pair| false;
-                keys::read(builder, [&flag], "-", FLAGS, UnknownKeys::Noted, custom);
+                keys::read(builder, [&flag], "-", FLAGS, custom);
             }
             _ => builder.note_irrelevant(&key, flag.key_span),
         }

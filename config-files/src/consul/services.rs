@@ -15,7 +15,6 @@ use crate::{
     keys::{
         self, Key,
         KeyMeaning::{Custom, Irrelevant, NotModelled, NotModelledUnless, Secret},
-        UnknownKeys,
     },
     placeholders::resolve_placeholders,
     product_with_servers,
@@ -114,14 +113,7 @@ impl Block {
                 entries.extend(matches!(meaning, Custom).then(|| entry.clone()));
                 matches!(meaning, Custom)
             };
-            keys::read(
-                builder,
-                node.pairs(),
-                &format!("{key}."),
-                table,
-                UnknownKeys::Noted,
-                custom,
-            );
+            keys::read(builder, node.pairs(), &format!("{key}."), table, custom);
             let at = if is_list { node.span } else { entry.key_span };
             let at = SourceSpan { to: if is_list { at.from + 1 } else { at.to }, ..at };
             blocks.push(Self { key: key.to_owned(), at, entries });

@@ -5,16 +5,15 @@ use wavetank_scenarios::ConfigValue;
 
 use super::{MIN_RECONNECT_TIMEOUT, SHORT_RECONNECT_WARNING, ZERO_IS_ABSENT, preset_names, table};
 use crate::{
-    ExportOptions, Exported, Inexpressible, Pool, Product, export::export_settings, keys::key_of,
-    preset_config, servers, writers::hcl_or_json,
+    ExportOptions, ExportResult, Pool, Product,
+    export::{encryption_note, export_settings},
+    keys::key_of,
+    preset_config, servers,
+    writers::hcl_or_json,
 };
 
 /// Exports Consul configuration. See [`crate::export`].
-pub fn export(
-    pool: Pool,
-    config: &Config,
-    options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+pub fn export(pool: Pool, config: &Config, options: ExportOptions<'_>) -> ExportResult {
     let (preset, _) = preset_names(pool);
     let default = options.defaults.unwrap_or(preset_config(preset));
     // Clients resolve name conflicts and servers do not; no gossip key changes that.
@@ -33,11 +32,7 @@ pub fn export(
     servers::export(Product::Consul, &mut settings, options);
     settings.check_label(config);
     let mut comments = settings.comments(options)?;
-    if config.encryption.is_some() {
-        comments.push(
-            "gossip is encrypted, but the key is not exported; set `encrypt` yourself".to_owned(),
-        );
-    }
+    comments.extend(encryption_note(config, "encrypt"));
     let mut exported = hcl_or_json(&settings, comments, options);
     let short = settings.keys.iter().find(|(_, d)| {
         d.name == "reconnect_timeout"

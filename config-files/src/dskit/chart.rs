@@ -63,9 +63,7 @@ pub fn blocks<'v>(roots: &'v [Node]) -> (Vec<Block<'v>>, Vec<Block<'v>>) {
             found.push((rank, block));
         }
     };
-    for root in roots {
-        walk(root, "", 0, &mut visit);
-    }
+    walk(roots, &mut visit);
     found.sort_by_key(|(rank, _)| *rank);
     if found.iter().any(|(rank, block)| *rank == 2 && block.has_settings()) {
         found.retain(|(rank, _)| *rank != 1);
@@ -122,9 +120,7 @@ pub fn arguments(roots: &[Node]) -> Vec<Argument> {
             NodeKind::Null | NodeKind::Scalar { .. } => {}
         }
     };
-    for root in roots {
-        walk(root, "", 0, &mut visit);
-    }
+    walk(roots, &mut visit);
     found
 }
 
@@ -138,9 +134,7 @@ pub fn embedded_configs(roots: &[Node]) -> Vec<(String, SourceSpan)> {
             found.push((join(path, &entry.key), entry.value.span));
         }
     };
-    for root in roots {
-        walk(root, "", 0, &mut visit);
-    }
+    walk(roots, &mut visit);
     found
 }
 
@@ -156,17 +150,23 @@ pub fn ends_with(path: &str, keys: &str) -> bool {
 }
 
 /// Visits every entry with its parent path.
-pub fn walk<'v>(value: &'v Node, path: &str, depth: usize, visit: &mut dyn FnMut(&'v Pair, &str)) {
+pub fn walk<'v>(roots: &'v [Node], visit: &mut dyn FnMut(&'v Pair, &str)) {
+    for root in roots {
+        descend(root, "", 0, visit);
+    }
+}
+
+fn descend<'v>(value: &'v Node, path: &str, depth: usize, visit: &mut dyn FnMut(&'v Pair, &str)) {
     if depth > MAX_DEPTH {
         return;
     }
     if let NodeKind::List(items) = &value.kind {
         for item in items {
-            walk(item, path, depth, visit);
+            descend(item, path, depth, visit);
         }
     }
     for entry in value.pairs() {
         visit(entry, path);
-        walk(&entry.value, &join(path, &entry.key), depth + 1, visit);
+        descend(&entry.value, &join(path, &entry.key), depth + 1, visit);
     }
 }

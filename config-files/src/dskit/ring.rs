@@ -9,7 +9,7 @@ use wavetank_scenarios::ConfigValue::{self, Duration, Flag, Number};
 use super::chart::{ends_with, walk};
 use crate::{
     import_builder::{ImportBuilder, normalize_go_bool},
-    keys::{self, Key, KeyMeaning, SAME_NAME, UnknownKeys},
+    keys::{self, Key, KeyMeaning, SAME_NAME},
     source_files::{Node, Pair, SourceSpan},
 };
 use KeyMeaning::{Custom, Setting};
@@ -171,9 +171,7 @@ impl Ring {
                 found.push((path.to_owned(), entry));
             }
         };
-        for root in roots {
-            walk(root, "", 0, &mut visit);
-        }
+        walk(roots, &mut visit);
         // The ingester's own ring overrides the common ring.
         found
             .sort_by_key(|(path, _)| !ends_with(path, "common.ring") && !ends_with(path, "common"));
@@ -211,21 +209,14 @@ impl Ring {
         if prefix == "-" && !entry.key.starts_with("ingester.ring.") {
             self.program = self.program.max(Program::Loki);
         }
-        keys::read(
-            builder,
-            [entry],
-            prefix,
-            table,
-            UnknownKeys::Noted,
-            &mut |_, key, meaning, entry| {
-                let is_custom = matches!(meaning, Custom);
-                if is_custom {
-                    let is_on = entry.value.text().map(normalize_go_bool) == Some("true");
-                    self.auto_forget = is_on.then(|| (key.to_owned(), entry.value.span));
-                }
-                is_custom
-            },
-        );
+        keys::read(builder, [entry], prefix, table, &mut |_, key, meaning, entry| {
+            let is_custom = matches!(meaning, Custom);
+            if is_custom {
+                let is_on = entry.value.text().map(normalize_go_bool) == Some("true");
+                self.auto_forget = is_on.then(|| (key.to_owned(), entry.value.span));
+            }
+            is_custom
+        });
     }
 
     /// Applies the detected application's defaults. Call this after reading all files. `chart` is the application that a Helm chart deploys.
@@ -252,12 +243,7 @@ impl Ring {
             let timeout = builder.config.app.map_or(0, |app| app.heartbeat_timeout);
             let origin = builder.file_origin(at);
             builder.set("auto_forget", &key, Duration(timeout), origin, Some(at));
-            builder.set_at(
-                "cautious_forget",
-                &key,
-                wavetank_scenarios::ConfigValue::Flag(true),
-                at,
-            );
+            builder.set_at("cautious_forget", &key, Flag(true), at);
         }
     }
 }

@@ -45,11 +45,7 @@ impl Store {
         builder: &mut ImportBuilder<'_>,
     ) -> Vec<String> {
         let mut entries: Vec<(String, &Pair)> = Vec::new();
-        for root in roots {
-            walk(root, "", 0, &mut |entry: &'v Pair, path| {
-                entries.push((join(path, &entry.key), entry));
-            });
-        }
+        walk(roots, &mut |entry: &'v Pair, path| entries.push((join(path, &entry.key), entry)));
         entries.sort_by_key(|(path, _)| !ends_with(path, RING_PLACES[0]));
         entries.retain(|(path, entry)| self.read_entry(path, entry, builder));
         entries.into_iter().map(|(path, _)| path).collect()

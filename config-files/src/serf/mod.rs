@@ -12,7 +12,7 @@ use wavetank_scenarios::{ConfigKey, ConfigValue, Problems, is_secret};
 use crate::{
     File, Imported, NoteKind, Origin, Pool, Product, hcl,
     import_builder::ImportBuilder,
-    keys::{self, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME, UnknownKeys},
+    keys::{self, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME},
     source_files::{Node, NodeKind, Pair, SourceFiles},
     writers::quoted,
 };
@@ -81,7 +81,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
                 let tags = if key == "role" { &mut role } else { &mut tags };
                 read_custom(builder, key, meaning, entry, tags)
             };
-        keys::read(&mut builder, tree.pairs(), "", KEYS, UnknownKeys::Refused, custom);
+        keys::read(&mut builder, tree.pairs(), "", KEYS, custom);
     }
     // The agent sets this tag last, so it overrides `tags` in every file.
     tags.retain(|(name, _)| name != "role" || role.is_empty());

@@ -7,8 +7,8 @@ use wavetank_scenarios::{ConfigKey, ConfigValue};
 
 use super::{KEYS, PROFILES};
 use crate::{
-    ExportOptions, Exported, Inexpressible, Pool,
-    export::{Difference, ExportSettings, export_settings},
+    ExportOptions, ExportResult, Pool,
+    export::{Difference, ExportSettings, encryption_note, export_settings},
     keys::key_of,
     preset_config,
     writers::{json, literal},
@@ -16,11 +16,7 @@ use crate::{
 
 /// Exports Serf agent configuration, using the profile that leaves the fewest inexpressible
 /// settings. See [`crate::export`].
-pub fn export(
-    _pool: Pool,
-    config: &Config,
-    options: ExportOptions<'_>,
-) -> Result<Exported, Vec<Inexpressible>> {
+pub fn export(_pool: Pool, config: &Config, options: ExportOptions<'_>) -> ExportResult {
     let (profile, mut settings) = PROFILES
         .iter()
         .map(|&(profile, preset, _)| {
@@ -55,12 +51,7 @@ pub fn export(
         }
         entries.push((key.clone(), value));
     }
-    if config.encryption.is_some() {
-        notes.push(
-            "gossip is encrypted, but the key is not exported; set `encrypt_key` yourself"
-                .to_owned(),
-        );
-    }
+    notes.extend(encryption_note(config, "encrypt_key"));
     Ok(json(entries, &settings, notes, options))
 }
 

@@ -260,8 +260,7 @@ fn spread(rows: &[Value]) -> Lines {
         let points = points.filter_map(|p| Some((p[0].as_f64()? / 1e9, p[1].as_f64()?)));
         let points: Vec<_> = points.filter(|(t, _)| *t <= END).collect();
         lines.push(Line { words: format!("{} nodes", thousands(nodes)), points });
-        let formula =
-            ConvergenceFormula { nodes, fanout: 3, interval: SECOND / 5, loss: 0.0, failed: 0.0 };
+        let formula = ConvergenceFormula { nodes, fanout: 3, interval: SECOND / 5, loss: 0.0 };
         let times = (0..=100).map(|i| END * f64::from(i) / 100.0);
         let points = times.map(|t| (t, formula.share(t * 1e9))).collect();
         lines.push(Line { words: String::new(), points });

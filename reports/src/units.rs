@@ -31,7 +31,7 @@ pub fn human(value: f64, unit: Unit) -> String {
         return long_duration(value);
     }
     let (divisor, name) = scale(value, unit);
-    format!("{}{name}", number(value / divisor, unit))
+    format!("{}{name}", without_unit(value / divisor, unit))
 }
 
 /// Formats a value compactly: `9.1s`, `233ms`, `18.7/s`, `4m`.
@@ -58,6 +58,16 @@ pub fn brief(value: f64, unit: Unit) -> String {
     format!("{number}{name}")
 }
 
+/// Formats a duration with [`brief`].
+pub fn time(ns: u64) -> String {
+    brief(ns as f64, Unit::Nanoseconds)
+}
+
+/// Formats a count with [`brief`].
+pub(crate) fn number(n: u64) -> String {
+    brief(n as f64, Unit::Count)
+}
+
 /// Formats a value like [`human`], or returns `never` for `None` and infinity.
 pub fn human_or_never(value: Option<f64>, unit: Unit) -> String {
     value.filter(|v| v.is_finite()).map_or_else(|| "never".to_owned(), |v| human(v, unit))
@@ -71,8 +81,8 @@ pub fn human_with_interval(value: Option<f64>, interval: [Option<f64>; 2], unit:
     };
     let (divisor, name) = scale(v, unit);
     let [low, high] =
-        interval.map(|b| b.map_or_else(|| "…".to_owned(), |b| number(b / divisor, unit)));
-    format!("{} ({low}..{high}){name}", number(v / divisor, unit))
+        interval.map(|b| b.map_or_else(|| "…".to_owned(), |b| without_unit(b / divisor, unit)));
+    format!("{} ({low}..{high}){name}", without_unit(v / divisor, unit))
 }
 
 /// Formats a count and its noun: `1 seed`, `3 seeds`.
@@ -109,7 +119,7 @@ pub(crate) fn in_common_unit(values: &[f64], unit: Unit) -> (Vec<String>, &'stat
     finite.sort_by(f64::total_cmp);
     let (divisor, name) = scale(finite.get(finite.len() / 2).copied().unwrap_or(0.0), unit);
     let write =
-        |v: &f64| if v.is_finite() { number(v / divisor, unit) } else { "never".to_owned() };
+        |v: &f64| if v.is_finite() { without_unit(v / divisor, unit) } else { "never".to_owned() };
     (values.iter().map(write).collect(), name.trim_start())
 }
 
@@ -144,7 +154,7 @@ fn long_duration(ns: f64) -> String {
 
 /// Formats the number before a unit: whole counts with thousands separators, other values with
 /// three significant digits.
-fn number(value: f64, unit: Unit) -> String {
+fn without_unit(value: f64, unit: Unit) -> String {
     if unit == Unit::Count { count(value) } else { digits(value) }
 }
 

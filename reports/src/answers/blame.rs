@@ -22,17 +22,13 @@ pub struct Blame {
     pub location: Option<RunLocation>,
 }
 
-/// A point in a run, for use with `wavetank explain`.
+/// A run and a node in it, for use with `wavetank explain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunLocation {
     /// The seed of the run.
     pub seed: u64,
-    /// The metric that was measured.
-    pub metric: String,
     /// The affected node. May be empty.
     pub about: String,
-    /// The simulated time, in nanoseconds.
-    pub at_ns: u64,
 }
 
 impl Blame {
@@ -119,12 +115,7 @@ fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option
         n => format!(" (+{} more)", number(n as u64 - 1)),
     };
     let value = worst.value.map_or("never".to_owned(), |v| brief(v as f64, Unit::Nanoseconds));
-    let place = RunLocation {
-        seed: worst.seed,
-        metric: threshold.metric.name.to_owned(),
-        about: origin.subject.clone(),
-        at_ns: origin.time_ns,
-    };
+    let place = RunLocation { seed: worst.seed, about: origin.subject.clone() };
     let words = format!("{what} in seed {}: {value}{more}", worst.seed);
     Some(Blame { words, detail: None, location: Some(place) })
 }

@@ -8,11 +8,14 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use wavetank_sim_core::{
     metrics::{Metric, metric},
-    outcome::{Incident, PerformedEntry, Unit},
+    outcome::{Incident, PerformedEntry},
 };
 
 use super::blame::RunLocation;
-use crate::{report::Report, units::brief};
+use crate::{
+    report::Report,
+    units::{number, time},
+};
 
 /// An incident in a specific run.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -69,9 +72,7 @@ fn stopped_counts(happened: &[PerformedEntry]) -> Vec<(u64, u64)> {
 impl Case<'_> {
     /// Returns the location of the case in its run.
     pub fn location(&self) -> RunLocation {
-        let Incident { metric, subject, from, .. } = self.incident;
-        let (metric, about) = (metric.clone(), subject.clone());
-        RunLocation { seed: self.seed, metric, about, at_ns: *from }
+        RunLocation { seed: self.seed, about: self.incident.subject.clone() }
     }
 
     /// Returns the affected node, or the timeline event if the incident names no node.
@@ -119,13 +120,13 @@ impl Case<'_> {
 /// single observer.
 pub fn summary_of_others(cases: &[Case<'_>], unlisted: u64) -> String {
     let more = cases.len() as u64 + unlisted;
-    let mut out = format!("{} more", brief(more as f64, Unit::Count));
+    let mut out = format!("{} more", number(more));
     let lasting = cases.iter().filter(|case| case.incident.until.is_none()).count();
     let single = cases.iter().filter(|case| case.incident.count == 1).count();
     // Omit a remark that applies to every case. Missed updates are usually all unresolved.
     let remarks = [(lasting, "unresolved"), (single, "on a single node")];
     for (n, how) in remarks.into_iter().filter(|&(n, _)| n > 0 && (n as u64) < more) {
-        out += &format!(", {} {how}", brief(n as f64, Unit::Count));
+        out += &format!(", {} {how}", number(n as u64));
     }
     if single as u64 == more {
         out += if more == 1 { ", on a single node" } else { ", each on a single node" };
@@ -139,8 +140,4 @@ fn instant(ns: u64) -> String {
         seconds if (119.0..1000.0).contains(&seconds) => format!("{seconds:.0}s"),
         _ => time(ns),
     }
-}
-
-fn time(ns: u64) -> String {
-    brief(ns as f64, Unit::Nanoseconds)
 }

@@ -5,7 +5,7 @@ use wavetank_sim_core::metrics::{self, Metric};
 
 use super::{
     Answer, Tone, count, counter, number,
-    times::{Timing, samples, time},
+    times::{Timing, samples},
     troubles,
 };
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
         MEDIAN, NO_DATA, Report,
         stages::{self, Breakdown, STAGES, Stages},
     },
-    units::{capitalized, plural},
+    units::{capitalized, plural, time},
 };
 
 /// The time for which DNS returns a dead instance.

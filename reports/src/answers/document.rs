@@ -7,7 +7,7 @@ use wavetank_sim_core::{
 
 use super::{Answer, blame, capitalized, cases, headline, next_steps, sentence, verdict};
 use crate::{
-    document::{Block, Cell, Document, Table, Visibility},
+    document::{Block, Cell, Document, Table, Visibility, html},
     plots::{PlanFacts, Plot},
     replay::Replay,
     report::{CounterSummary, Expectations, NO_DATA, OrderedMap, Report, Run, Summary, excuses},
@@ -85,7 +85,7 @@ impl Report {
         report.runs.iter_mut().for_each(|run| run.status_timelines.clear());
         let json = serde_json::to_string(&report).expect("a report is plain data");
         let headline = headline::choose(self, plan_facts);
-        self.document(None).html_of_runs(plots, &json, &headline, replay)
+        html::render(&self.document(None), plots, &json, Some((&headline, replay)))
     }
 }
 
@@ -146,7 +146,7 @@ fn metrics(document: &mut Document, report: &Report) {
         Table::new(&["metric", ">mean (95% CI)", ">min", ">max"], []),
     ];
     // For each kind of metric: notes, with the metrics that have them.
-    let mut notes: [Vec<(&str, Vec<&str>)>; 3] = Default::default();
+    let mut notes: [OrderedMap<Vec<&str>>; 3] = Default::default();
     let (mut zeros, mut unmeasured) = (Vec::new(), Vec::new());
     for (name, summary) in &report.metrics {
         let name = name.as_str();
@@ -184,10 +184,7 @@ fn metrics(document: &mut Document, report: &Report) {
         let name_cell = Cell::from(name).help(metric(name).map_or("", |m| m.help));
         tables[kind].rows.push([vec![name_cell], cells].concat());
         for note in own {
-            match notes[kind].iter_mut().find(|(known, _)| known == note) {
-                Some((_, names)) => names.push(name),
-                None => notes[kind].push((note, vec![name])),
-            }
+            notes[kind].entry(note.clone()).or_default().push(name);
         }
     }
     let mut notes = notes.map(|of_kind| -> Vec<String> {
@@ -235,8 +232,7 @@ fn histograms(report: &Report) -> Table {
         let view = report.metric(name);
         let finite = view.sorted().finite();
         let (low, high) = (*finite.first()?, *finite.last()?);
-        let ends = [low, high].map(|v| Cell::from(human(v as f64, from_name(&trend.unit))));
-        let [low, high] = ends;
+        let [low, high] = [low, high].map(|v| Cell::from(human(v as f64, from_name(&trend.unit))));
         let shape = bars(finite, bins(finite.len()).min(30));
         (finite.len() >= 8 && low != high)
             .then(|| vec![name.as_str().into(), low, shape.into(), high])

@@ -28,7 +28,7 @@ use wavetank_sim_core::{
 use crate::{
     report::{CounterSummary, Expectations, GaugeSummary, Report, Summary},
     terminal::Tone,
-    units::{brief, from_name, plural},
+    units::{brief, from_name, number, plural},
 };
 
 pub(crate) use crate::units::capitalized;
@@ -172,11 +172,6 @@ fn gauge<'a>(report: &'a Report, metric: &Metric) -> Option<&'a GaugeSummary> {
         Summary::Gauge(gauge) => Some(gauge),
         _ => None,
     }
-}
-
-/// Formats a count, such as `10,000`.
-fn number(n: u64) -> String {
-    brief(n as f64, Unit::Count)
 }
 
 /// Returns how often an action was performed, summed over all runs.

@@ -15,7 +15,7 @@ use crate::{
     document::{Block, Cell, Document, Table, Visibility},
     report::Report,
     terminal::Tone,
-    units::{brief, human, plural},
+    units::{brief, human, plural, time},
 };
 
 pub(super) const AGENTS: &str = "Real agents";
@@ -38,10 +38,6 @@ fn agents(report: &Report) -> impl Iterator<Item = &RealAgent> {
 
 fn status(agent: &RealAgent) -> String {
     format!("{:?}", agent.status).to_lowercase()
-}
-
-fn time(ns: u64) -> String {
-    brief(ns as f64, Unit::Nanoseconds)
 }
 
 /// Returns the results for real agents, or nothing unless the run was in real time.

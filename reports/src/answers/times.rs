@@ -9,14 +9,13 @@ use std::{
 use wavetank_sim_core::{
     expectation::Tally,
     metrics::{self, Metric, Topic},
-    outcome::Unit,
 };
 
 use super::{Answer, Tone, count, number};
 use crate::{
     report::{LocatedSample, MEDIAN, P99, Report, Run, RunMetric, ScenarioInfo},
     stats::percentile::Samples,
-    units::{brief, plural},
+    units::{plural, time},
 };
 
 /// One row of the table of times.
@@ -209,15 +208,11 @@ fn kind_of_change(report: &Report) -> impl FnMut(&LocatedSample<'_>) -> usize {
     let leave = kind_of("leave");
     let restarts = ["restart", "rolling-restart", "set-config"].map(kind_of);
     // Cache the kind of each event, because there can be thousands of samples.
-    let mut kinds: Vec<(String, usize)> = Vec::new();
+    let mut kinds: BTreeMap<String, usize> = BTreeMap::new();
     move |sample| {
         let entry = sample.origin.occurrence.split('#').next().unwrap_or_default();
-        let kind = if let Some((_, kind)) = kinds.iter().find(|(known, _)| known == entry) {
-            *kind
-        } else {
-            kinds.push((entry.to_owned(), kind_of(action_of(report, entry))));
-            kinds[kinds.len() - 1].1
-        };
+        let kind =
+            *kinds.entry(entry.to_owned()).or_insert_with(|| kind_of(action_of(report, entry)));
         let left = restarts.contains(&kind) && leaves.contains(&place(sample));
         if left { leave } else { kind }
     }
@@ -365,11 +360,6 @@ pub(super) fn is_convergence_notable(report: &Report) -> bool {
 /// Returns the samples of a trend, pooled over all runs.
 pub(super) fn samples(report: &Report, metric: &'static Metric) -> Samples {
     report.view(metric).sorted().clone()
-}
-
-/// Formats a time briefly.
-pub(super) fn time(ns: u64) -> String {
-    brief(ns as f64, Unit::Nanoseconds)
 }
 
 /// Formats a time as `median 1.2s NOTE (max 3s)`. Returns `None` without a finite median.

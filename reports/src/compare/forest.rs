@@ -1,13 +1,16 @@
 //! A forest plot of each metric's relative difference between B and A, with confidence intervals.
 
 use super::{Comparison, StatisticComparison, Verdict};
-use crate::plots::{
-    Plot,
-    sheet::{
-        Anchor, BLUE, EDGE, Font, GRID, INK, PAPER, Rgb, SECONDARY, Sheet, Stroke, Swatch, TEXT,
-        VERMILION, WIDTH, shorten, text_width, tint,
+use crate::{
+    plots::{
+        Plot,
+        sheet::{
+            Anchor, BLUE, EDGE, Font, GRID, INK, PAPER, Panel, Rgb, SECONDARY, Sheet, Stroke,
+            Swatch, TEXT, VERMILION, WIDTH, shorten, text_width, tint,
+        },
+        ticks::Axis,
     },
-    ticks::Axis,
+    vocabulary::noun,
 };
 
 /// Height of a metric's row: its name, then its interval.
@@ -41,50 +44,36 @@ fn sheet(c: &Comparison, rows: &[&StatisticComparison], title: &str) -> Sheet {
     .map(|(verdict, words)| (Swatch::Line(Stroke::solid(color(verdict), 3.0)), words.to_owned()))
     .collect();
     sheet.header(title, &c.verdict_counts(), &legend);
-    let axis = axis(rows);
     let (left, right) = (EDGE + 8.0, WIDTH - EDGE - 8.0);
-    let at = |share: f64| left + axis.share(share) * (right - left);
     let top = sheet.height;
     let bottom = top + ROW_HEIGHT * rows.len() as f64;
+    let panel = Panel { left, right, top, bottom, x: axis(rows), y: Axis::percent() };
+    let at = |share| panel.at_x(share);
     if c.margin > 0.0 {
         let band = tint(SECONDARY, 0.15);
         sheet.bar((at(-c.margin), top), (at(c.margin), bottom), band);
     }
-    for (value, _) in &axis.ticks {
+    for (value, _) in &panel.x.ticks {
         sheet.line(vec![(at(*value), top), (at(*value), bottom)], Stroke::solid(GRID, 0.75));
     }
     sheet.line(vec![(at(0.0), top), (at(0.0), bottom)], Stroke::solid(INK, 1.25));
     for (i, row) in rows.iter().enumerate() {
         let y = top + ROW_HEIGHT * i as f64;
-        mark(&mut sheet, row, y, &axis, (left, right));
+        mark(&mut sheet, row, y, &panel);
     }
-    sheet.line(vec![(left, bottom), (right, bottom)], Stroke::solid(INK, 1.0));
-    for (value, label) in &axis.ticks {
-        let x = at(*value);
-        sheet.line(vec![(x, bottom), (x, bottom + 4.0)], Stroke::solid(INK, 1.0));
-        sheet.text((x, bottom + 5.0 + TEXT / 2.0), label, Anchor::Middle, INK);
-    }
-    let middle = f64::midpoint(left, right);
-    let words = "lower in B   ←   difference   →   higher in B";
-    sheet.text((middle, bottom + 5.0 + TEXT * 1.95), words, Anchor::Middle, SECONDARY);
-    sheet.height = bottom + 5.0 + TEXT * 2.6 + EDGE;
+    sheet.x_axis(&panel, Some("lower in B   ←   difference   →   higher in B"));
     sheet
 }
 
 /// One metric: name and numbers above, bar and dot below.
-fn mark(
-    sheet: &mut Sheet,
-    row: &StatisticComparison,
-    y: f64,
-    axis: &Axis,
-    (left, right): (f64, f64),
-) {
-    let at = |share: f64| left + axis.share(share) * (right - left);
+fn mark(sheet: &mut Sheet, row: &StatisticComparison, y: f64, panel: &Panel) {
+    let Panel { left, right, x: ref axis, .. } = *panel;
+    let at = |share| panel.at_x(share);
     let color = color(row.verdict);
     let share = row.relative.unwrap_or(0.0);
     let numbers = format!("{}{}%", if share > 0.0 { "+" } else { "" }, percent(share));
     let width = text_width(&numbers, Font::TEXT);
-    let noun = row.noun();
+    let noun = noun(&row.spec);
     let name = shorten(&noun, Font::TEXT, right - left - width - 12.0);
     // Clear the background so that grid lines do not cross the text.
     let name_width = text_width(&name, Font::TEXT);
@@ -127,17 +116,10 @@ fn axis(rows: &[&StatisticComparison]) -> Axis {
         // A distant bound must not compress the other rows.
         let near = libm::fabs(dot) * 2.0 + 0.5;
         let bounds = r.relative_interval.into_iter().flatten();
-        [Some(dot)]
-            .into_iter()
-            .flatten()
-            .chain(bounds.map(move |b| b.clamp(dot - near, dot + near)))
+        [dot].into_iter().chain(bounds.map(move |b| b.clamp(dot - near, dot + near)))
     });
-    let (mut low, mut high): (f64, f64) = (0.0, 0.0);
-    for value in values {
-        low = low.min(value);
-        high = high.max(value);
-    }
-    let (low, high) = (low.max(-1.0), high.min(MAX_DIFFERENCE));
+    let low = values.clone().fold(0.0, f64::min).max(-1.0);
+    let high = values.fold(0.0, f64::max).min(MAX_DIFFERENCE);
     let room = ((high - low) * 0.05).max(0.005);
     let mut axis = Axis::between((low - room) * 100.0, (high + room) * 100.0, 5);
     for (value, label) in &mut axis.ticks {

@@ -28,7 +28,6 @@ use crate::{
     stats::{Interval, holm, permutations::Permutations},
     terminal::Tone,
     units::{self, plural},
-    vocabulary::noun,
 };
 
 pub use sentence::changes;
@@ -378,11 +377,6 @@ impl StatisticComparison {
         let values = [self.a, self.b].map(|value| Some(value.unwrap_or(f64::INFINITY)));
         let events = self.events.map(|sides| sides.map(|s| s.0));
         Change { statistic: self.spec, values, events, is_new_problem: false }
-    }
-
-    /// Returns the metric's display name for a plot.
-    pub(crate) fn noun(&self) -> String {
-        noun(&self.spec)
     }
 }
 

@@ -5,11 +5,9 @@ use std::fmt::Write;
 use super::{Comparison, Verdict, words};
 use crate::format::{
     csv::quote,
-    github::{escape_data, one_line},
+    github::{MAX_ANNOTATIONS, escape_data},
 };
-
-/// Number of annotations that GitHub shows for each level and step.
-const MAX_ANNOTATIONS: usize = 10;
+use wavetank_sim_core::sanitize::sanitize_line;
 
 impl Comparison {
     /// Renders CSV with one row per metric.
@@ -90,9 +88,9 @@ impl Comparison {
             }
         }
         for text in more {
-            let _ = writeln!(out, "{}", one_line(&text));
+            let _ = writeln!(out, "{}", sanitize_line(&text));
         }
-        let _ = writeln!(out, "wavetank compare: {}", one_line(&self.summary));
+        let _ = writeln!(out, "wavetank compare: {}", sanitize_line(&self.summary));
         out
     }
 }

@@ -140,7 +140,7 @@ fn counter(sides: &Sides<'_>, statistic: &Statistic, base: TestResult) -> TestRe
     // A run's count and its denominator.
     let counted = |run: &Run| {
         let weight = match statistic.aggregate {
-            Aggregate::Rate => run.exposure_of(statistic.metric.name),
+            Aggregate::Rate => run.exposure_node_hours,
             Aggregate::Share => run.part_and_whole(statistic.metric)?.1 as f64,
             _ => 1.0,
         };

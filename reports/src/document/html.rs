@@ -21,7 +21,7 @@ const START_PLAYER_SCRIPT: &str = "new Player(document.getElementById(\"player\"
 
 /// Renders the page with the given plots and embedded JSON. For run reports, `opening` provides the
 /// headline and an optional replay.
-pub(super) fn render(
+pub(crate) fn render(
     document: &Document,
     plots: &[Plot],
     json: &str,
@@ -47,7 +47,7 @@ pub(super) fn render(
         context! {
             name => &plot.name,
             title => &plot.title,
-            caption => plot.caption.as_ref(),
+            caption => &plot.caption,
             frames => &plot.frames,
             svg => safe(&plot.untitled()),
         }

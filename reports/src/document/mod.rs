@@ -5,7 +5,7 @@
 //! own.
 
 mod headline;
-mod html;
+pub(crate) mod html;
 pub(crate) mod markdown;
 mod table;
 mod text;
@@ -13,7 +13,7 @@ mod text;
 use serde::Serialize;
 use wavetank_sim_core::sanitize::sanitize_plain;
 
-use crate::{plots::Plot, replay::Replay, terminal::Tone};
+use crate::{plots::Plot, terminal::Tone};
 
 pub use headline::{Headline, MetricByRun};
 pub use table::{Cell, Table};
@@ -111,16 +111,5 @@ impl Document {
     /// Renders the document as a self-contained HTML page with the given plots and embedded JSON.
     pub fn html(&self, plots: &[Plot], json: &str) -> String {
         html::render(self, plots, json, None)
-    }
-
-    /// Renders a self-contained HTML page that starts with a headline and an optional replay.
-    pub(crate) fn html_of_runs(
-        &self,
-        plots: &[Plot],
-        json: &str,
-        headline: &Headline,
-        replay: Option<&Replay>,
-    ) -> String {
-        html::render(self, plots, json, Some((headline, replay)))
     }
 }

@@ -161,11 +161,6 @@ impl Table {
         table.column_groups_as_text(width, color) + &below.out
     }
 
-    /// Renders the table like [`Self::text`], without colors.
-    pub fn plain_text(&self, width: usize) -> String {
-        self.text(width, false)
-    }
-
     fn column_groups_as_text(&self, width: usize, color: bool) -> String {
         let widths = self.widths();
         let mut page = TextPage::new(width, color);
@@ -284,6 +279,6 @@ mod tests {
               64          0
               128         3
         "]]
-        .assert_eq(&format!("TABLE\n{}", table.plain_text(24)));
+        .assert_eq(&format!("TABLE\n{}", table.text(24, false)));
     }
 }

@@ -11,17 +11,13 @@ use crate::{
         lines::{columns, pad, without_controls},
         style, wrap,
     },
-    units::{brief, plural},
+    units::{brief, plural, time},
 };
 
 /// The widest node name in a chain.
 const NAME_WIDTH: usize = 20;
 /// The maximum number of problems in a list.
 const LISTED: usize = 20;
-
-fn time(ns: u64) -> String {
-    brief(ns as f64, Unit::Nanoseconds)
-}
 
 /// Formats the time of an event in a chain, such as `12.500s`.
 pub(super) fn timestamp(ns: u64) -> String {

@@ -13,7 +13,7 @@ use crate::{
     report::{Report, ThresholdVerdict},
 };
 
-const MAX_ANNOTATIONS: usize = 10;
+pub(crate) const MAX_ANNOTATIONS: usize = 10;
 
 pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     let mut failed: Vec<(usize, &ThresholdVerdict)> =
@@ -21,7 +21,7 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     // The sort is stable, so ties keep their order from the scenario file.
     failed.sort_by_key(|(_, v)| !v.settled);
     let mut out = String::new();
-    let name = one_line(&report.scenario.name);
+    let name = sanitize_line(&report.scenario.name);
     if !report.unfinished.is_empty() {
         let missing = escape_data(&report.unfinished.join("\n"));
         let title = escape_property(&format!("{name}: incomplete"));
@@ -35,20 +35,23 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
             writeln!(out, "::error {properties}::{}", escape_data(&message))
         } else {
             let ThresholdVerdict { metric, expression, .. } = verdict;
-            writeln!(out, "failed: {metric} {expression}: {}", one_line(&message))
+            writeln!(out, "failed: {metric} {expression}: {}", sanitize_line(&message))
         };
     }
     for verdict in report.thresholds.iter().filter(|v| v.passed) {
         if let ThresholdVerdict { metric, expression, low_confidence: Some(label), .. } = verdict {
-            let _ =
-                writeln!(out, "passed: {}", one_line(&format!("{metric} {expression}: {label}")));
+            let _ = writeln!(
+                out,
+                "passed: {}",
+                sanitize_line(&format!("{metric} {expression}: {label}"))
+            );
         }
     }
     let (all, bad) = (report.thresholds.len(), failed.len());
     if bad > 0 {
         for step in next_steps::steps(report, &answers::all(report), options.scenario.as_deref()) {
             if let Some(words) = next_steps::shell_words(&step.command) {
-                let _ = writeln!(out, "{} {}", one_line(&step.why), words.join(" "));
+                let _ = writeln!(out, "{} {}", sanitize_line(&step.why), words.join(" "));
             }
         }
     }
@@ -95,9 +98,4 @@ pub(crate) fn escape_data(text: &str) -> String {
 /// Escapes a property value of a workflow command.
 fn escape_property(text: &str) -> String {
     escape_data(&sanitize_line(text)).replace(':', "%3A").replace(',', "%2C")
-}
-
-/// Sanitizes text for a log line that must not be parsed as a workflow command.
-pub(crate) fn one_line(text: &str) -> String {
-    sanitize_line(text).into_owned()
 }

@@ -43,13 +43,10 @@ pub fn checks(suite: &str, checks: &[(String, Option<String>)], details: &str) -
     let (suite, counts) = (escape(suite), attributes([checks.len(), failures, 0, 0]));
     let mut body = format!("  <testsuite name=\"{suite}\" {counts}>\n");
     for (name, failure) in checks {
-        let _ = write!(body, "    <testcase classname=\"{suite}\" name=\"{}\"", escape(name));
-        body += &failure.as_deref().map_or("/>\n".to_owned(), |message| {
-            let [message, details] = [message, details].map(escape);
-            format!(
-                ">\n      <failure message=\"{message}\">{details}</failure>\n    </testcase>\n"
-            )
+        let failure = failure.as_deref().map_or_else(String::new, |message| {
+            format!("<failure message=\"{}\">{}</failure>", escape(message), escape(details))
         });
+        body += &testcase(&suite, &escape(name), &failure);
     }
     document(&counts, &(body + "  </testsuite>\n"))
 }
@@ -61,6 +58,16 @@ fn document(counts: &str, suites: &str) -> String {
          <testsuites name=\"wavetank\" {counts}>\n{}</testsuites>\n",
         sanitize(suites, false)
     )
+}
+
+/// Returns a `testcase` element. All arguments are already escaped.
+fn testcase(class: &str, name: &str, body: &str) -> String {
+    let start = format!("    <testcase classname=\"{class}\" name=\"{name}\"");
+    if body.is_empty() {
+        start + "/>\n"
+    } else {
+        format!("{start}>\n      {body}\n    </testcase>\n")
+    }
 }
 
 /// Formats the test counts of a `<testsuite>` or `<testsuites>` element.
@@ -97,21 +104,11 @@ fn suite(name: &str, report: &Report) -> (String, [usize; 4]) {
     }
     let _ = writeln!(out, "    </properties>");
     if errors > 0 {
-        let _ = writeln!(
-            out,
-            "    <testcase classname=\"{scenario}\" name=\"all runs completed\">\n      \
-             <error type=\"unfinished\" message=\"{missing}\"/>\n    </testcase>"
-        );
+        let error = format!("<error type=\"unfinished\" message=\"{missing}\"/>");
+        out += &testcase(&scenario, "all runs completed", &error);
     }
     for (class, cases) in &suites {
-        for case in cases {
-            let _ = write!(out, "    <testcase classname=\"{class}\" name=\"{}\"", case.name);
-            if case.body.is_empty() {
-                out.push_str("/>\n");
-            } else {
-                let _ = writeln!(out, ">\n      {}\n    </testcase>", case.body);
-            }
-        }
+        out.extend(cases.iter().map(|case| testcase(class, &case.name, &case.body)));
     }
     out.push_str("  </testsuite>\n");
     (out, counts)

@@ -1,8 +1,6 @@
 //! Plots a metric against a numeric key: one line with a 95% confidence band, or several lines with
 //! whiskers, plus threshold limits. Additional keys become stacked panels with common axes.
 
-use std::borrow::Cow;
-
 use wavetank_sim_core::outcome::Unit;
 
 use super::{
@@ -64,11 +62,7 @@ pub(crate) struct Line {
 }
 
 /// Draws the plot; `None` without estimates.
-pub(crate) fn plot(
-    name: String,
-    caption: impl Into<Cow<'static, str>>,
-    bands: &Bands,
-) -> Option<Plot> {
+pub(crate) fn plot(name: String, caption: String, bands: &Bands) -> Option<Plot> {
     Some(Plot::new(name, bands.title.clone(), caption, sheet(bands)?))
 }
 

@@ -4,24 +4,13 @@
 use wavetank_sim_core::{metrics, outcome::Unit};
 
 use super::{
-    Inputs, MAX_ENTRY_PLOTS, Plot, SpreadCurve, ecdf,
-    levels::LevelCurve,
-    levels_plot, numbered,
-    sheet::{BLUE, ORANGE, Rgb, VERMILION},
-    spread::{self, SpreadLabels},
+    Inputs, Plot,
+    levels::{LevelCurve, level},
+    levels_plot,
+    sheet::{BLUE, ORANGE, VERMILION},
+    spread::SpreadKind,
 };
 use crate::units::{brief, plural};
-
-/// The labels for the dissemination plots of one kind of message.
-struct SpreadKind {
-    /// The file name, without an extension.
-    name: &'static str,
-    /// The x-axis title, the y-axis title, and a verb phrase for completion.
-    words: [&'static str; 3],
-    /// Whether the formula from Serf's convergence simulator applies.
-    formula: bool,
-    caption: &'static str,
-}
 
 const MESSAGES: SpreadKind = SpreadKind {
     name: "messages",
@@ -60,47 +49,13 @@ const ACKS: SpreadKind = SpreadKind {
 
 /// Plots the dissemination of messages, events and queries, and the arrival of acks.
 pub(super) fn spreads(inputs: &Inputs) -> Vec<Plot> {
-    let mut plots = Vec::new();
-    for (kind, entries) in [
+    let kinds = [
         (MESSAGES, &inputs.messages),
         (EVENTS, &inputs.events),
         (QUERIES, &inputs.queries),
         (ACKS, &inputs.acks),
-    ] {
-        for (i, (entry, all)) in entries.iter().take(MAX_ENTRY_PLOTS).enumerate() {
-            plots.extend(spread_plot(inputs, &kind, i, entry, all));
-        }
-    }
-    plots
-}
-
-fn spread_plot(
-    inputs: &Inputs,
-    kind: &SpreadKind,
-    index: usize,
-    entry: &str,
-    all: &[SpreadCurve],
-) -> Option<Plot> {
-    let [x, y, done] = kind.words;
-    let title = spread::finding(entry, done, all);
-    let formula = inputs.plan_facts.convergence_formula.as_ref().filter(|_| kind.formula);
-    let undrawn = inputs.undrawn.get(entry).copied().unwrap_or(0);
-    let words = SpreadLabels { title: &title, x, y, done, undrawn };
-    let sheet = spread::sheet(&words, all, formula)?;
-    Some(Plot::new(numbered(kind.name, index), title, kind.caption, sheet))
-}
-
-const fn level(curve: &'static str, y: &'static str, color: Rgb) -> LevelCurve<'static> {
-    LevelCurve { curve, y, color, whole: true, factor: 1.0 }
-}
-
-/// Plots how long failed members took to reconnect.
-pub(super) fn reconnects(inputs: &Inputs) -> Option<Plot> {
-    let title = ecdf::finding_of_reconnects(inputs);
-    let caption = "Time from the end of a partition or a restart until the first node that had marked the member failed \
-        marks it alive again. The curve ends below 100% if some members never reconnected.";
-    let sheet = ecdf::reconnects(inputs, &title)?;
-    Some(Plot::new("reconnect".into(), title, caption, sheet))
+    ];
+    kinds.into_iter().flat_map(|(kind, entries)| kind.plots(inputs, entries)).collect()
 }
 
 /// Plots the gauges sampled across all nodes, omitting curves that are always 0.

@@ -24,48 +24,45 @@ const LOG_TICKS: [f64; 9] = [0.01, 0.1, 1.0, 10.0, 100.0, 1e3, 1e4, 6e4, 6e5];
 impl Curves {
     /// Plots the curves on shared axes, with a second panel for the tail.
     pub fn plot(&self) -> Plot {
-        plot(self)
-    }
-}
+        // Evenly spaced curves keep the first and the last setting.
+        let (count, shown) = (self.curves.len(), self.curves.len().min(2 * COLORS.len()));
+        let curves = (0..shown)
+            .map(|i| (&self.curves[i * (count - 1) / (shown - 1).max(1)], stroke(i, shown)));
+        let curves: Vec<(&Curve, Stroke)> = curves.collect();
+        let legend = curves.iter().filter(|_| count > 1).map(|(curve, stroke)| {
+            (Swatch::Line(*stroke), shorten(&curve.label, Font::TEXT, WIDTH - 2.0 * EDGE - 30.0))
+        });
+        let title = format!("{} dissemination", capitalized(&self.message));
+        let mut subtitle = "Lines pool all runs. Bands span the middle 80% of runs.".to_owned();
+        if shown < count {
+            subtitle += &format!(" {shown} of {count} settings are shown.");
+        }
+        let mut sheet = Sheet::new();
+        sheet.header(&title, &subtitle, &legend.collect::<Vec<_>>());
 
-fn plot(all: &Curves) -> Plot {
-    // Evenly spaced curves keep the first and the last setting.
-    let (count, shown) = (all.curves.len(), all.curves.len().min(2 * COLORS.len()));
-    let curves =
-        (0..shown).map(|i| (&all.curves[i * (count - 1) / (shown - 1).max(1)], stroke(i, shown)));
-    let curves: Vec<(&Curve, Stroke)> = curves.collect();
-    let legend = curves.iter().filter(|_| count > 1).map(|(curve, stroke)| {
-        (Swatch::Line(*stroke), shorten(&curve.label, Font::TEXT, WIDTH - 2.0 * EDGE - 30.0))
-    });
-    let title = format!("{} dissemination", capitalized(&all.message));
-    let mut subtitle = "Lines pool all runs. Bands span the middle 80% of runs.".to_owned();
-    if shown < count {
-        subtitle += &format!(" {shown} of {count} settings are shown.");
-    }
-    let mut sheet = Sheet::new();
-    sheet.header(&title, &subtitle, &legend.collect::<Vec<_>>());
+        let ends = curves.iter().map(|(curve, _)| time_to(curve, 0.98));
+        let end = 1.25 * ends.fold(1e6, f64::max);
+        let (time, unit) = Axis::time(0.0, end, 5);
+        let (log_time, tail) = (log_time_axis(&curves), tail_axis(&curves));
+        let left = left_margin([&Axis::percent(), &tail]);
+        let since = format!("time since the {}", self.message);
+        let (x, y) = (format!("{since} ({unit})"), (Axis::percent(), "nodes reached"));
+        let panel = sheet.panel(left, (time, Some(&x)), y, &Annotations::NONE, 150.0);
+        draw(&mut sheet, &curves, end, |time, reached| panel.at(time, reached));
 
-    let ends = curves.iter().map(|(curve, _)| time_to(curve, 0.98));
-    let end = 1.25 * ends.fold(1e6, f64::max);
-    let (time, unit) = Axis::time(0.0, end, 5);
-    let (log_time, tail) = (log_time_axis(&curves), tail_axis(&curves));
-    let left = left_margin([&Axis::percent(), &tail]);
-    let since = format!("time since the {}", all.message);
-    let (x, y) = (format!("{since} ({unit})"), (Axis::percent(), "nodes reached"));
-    let panel = sheet.panel(left, (time, Some(&x)), y, &Annotations::NONE, 150.0);
-    draw(&mut sheet, &curves, end, |time, reached| panel.at(time, reached));
+        let end = libm::exp(log_time.high);
+        let (x, y) = (format!("{since} (log scale)"), (tail, "nodes not yet reached (log scale)"));
+        let panel = sheet.panel(left, (log_time, Some(&x)), y, &Annotations::NONE, 150.0);
+        // The logarithm of zero is clamped to the edge of the panel.
+        let at =
+            |time, reached: f64| panel.at(libm::log(time), libm::log((1.0 - reached).max(0.0)));
+        draw(&mut sheet, &curves, end, at);
 
-    let end = libm::exp(log_time.high);
-    let (x, y) = (format!("{since} (log scale)"), (tail, "nodes not yet reached (log scale)"));
-    let panel = sheet.panel(left, (log_time, Some(&x)), y, &Annotations::NONE, 150.0);
-    // The logarithm of zero is clamped to the edge of the panel.
-    let at = |time, reached: f64| panel.at(libm::log(time), libm::log((1.0 - reached).max(0.0)));
-    draw(&mut sheet, &curves, end, at);
-
-    let caption = "A plateau in the lower panel shows nodes that gossip missed and that wait for a \
+        let caption = "A plateau in the lower panel shows nodes that gossip missed and that wait for a \
                    push/pull sync. A line that never drops to the bottom shows nodes that were \
                    never reached.";
-    Plot::new("dissemination".to_owned(), title, caption, sheet)
+        Plot::new("dissemination".to_owned(), title, caption, sheet)
+    }
 }
 
 /// Returns the stroke of one of `count` curves. Earlier curves are wider, so that they remain

@@ -1,7 +1,4 @@
-//! A dot plot with one row per value and its 95% CI. Vertical lines mark thresholds and the
-//! baseline, if there is one.
-
-use std::borrow::Cow;
+//! A dot plot with one row per value and its 95% CI. Vertical lines mark thresholds.
 
 use wavetank_sim_core::outcome::Unit;
 
@@ -10,8 +7,8 @@ use super::{
     marker::{LIMIT_LINE, Marker, Shape, Whisker, open_ends_note},
     scale::{Estimate, Extent, Scale},
     sheet::{
-        Anchor, BLUE, EDGE, Font, GRID, INK, Panel, SECONDARY, Sheet, Stroke, Swatch, VERMILION,
-        WIDTH, shorten, text_width,
+        Anchor, BLUE, EDGE, Font, GRID, INK, Panel, Sheet, Stroke, Swatch, VERMILION, WIDTH,
+        shorten, text_width,
     },
     ticks::Axis,
 };
@@ -27,8 +24,6 @@ pub(crate) struct Dots {
     pub x: String,
     /// The limit and label of each threshold on the metric.
     pub limits: Vec<(f64, String)>,
-    /// The baseline value and its label.
-    pub base: Option<(f64, String)>,
     pub rows: Vec<Row>,
 }
 
@@ -44,14 +39,8 @@ pub(crate) struct Row {
     pub is_highlighted: bool,
 }
 
-const BASE_LINE: Stroke = Stroke::dashed(SECONDARY, 1.2, 2.0, 2.0);
-
 /// Draws the plot; `None` without values.
-pub(crate) fn plot(
-    name: String,
-    caption: impl Into<Cow<'static, str>>,
-    dots: &Dots,
-) -> Option<Plot> {
+pub(crate) fn plot(name: String, caption: String, dots: &Dots) -> Option<Plot> {
     Some(Plot::new(name, dots.title.clone(), caption, sheet(dots)?))
 }
 
@@ -62,7 +51,6 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
     }
     let mut soft_bounds = Estimate::bounds(&all);
     soft_bounds.extend(dots.limits.iter().map(|l| l.0));
-    soft_bounds.extend(dots.base.iter().map(|b| b.0));
     let extent = Extent {
         values: &Estimate::values(&all),
         soft_bounds: &soft_bounds,
@@ -93,9 +81,6 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
     };
     for (at, _) in &x.axis.ticks {
         vertical_line(&mut sheet, *at, Stroke::solid(GRID, 0.75));
-    }
-    for (at, _) in dots.base.iter().filter(|b| x.contains(b.0)) {
-        vertical_line(&mut sheet, x.coordinate(*at), BASE_LINE);
     }
     for (at, _) in dots.limits.iter().filter(|l| x.contains(l.0)) {
         vertical_line(&mut sheet, x.coordinate(*at), LIMIT_LINE);
@@ -129,12 +114,7 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
         };
         sheet.marker(at(estimate.value), marker);
     }
-    let axis = vec![(panel.left, panel.bottom), (panel.right, panel.bottom)];
-    sheet.line(axis, Stroke::solid(INK, 1.0));
-    for (at, _) in &x.axis.ticks {
-        let x = panel.at_x(*at);
-        sheet.line(vec![(x, panel.bottom), (x, panel.bottom + 4.0)], Stroke::solid(INK, 1.0));
-    }
+    sheet.x_axis(&panel, None);
     sheet.x_labels(&panel, &x.axis.ticks, &x.title(&dots.x));
     Some(sheet)
 }
@@ -156,9 +136,6 @@ fn legend(dots: &Dots, x: &Scale) -> Vec<(Swatch, String)> {
     let off = |value: f64| if x.contains(value) { "" } else { " (off scale)" };
     for (value, words) in &dots.limits {
         legend.push((Swatch::Line(LIMIT_LINE), format!("threshold {words}{}", off(*value))));
-    }
-    if let Some((value, words)) = &dots.base {
-        legend.push((Swatch::Line(BASE_LINE), format!("{words}{}", off(*value))));
     }
     legend
 }

@@ -36,16 +36,8 @@ pub(super) fn svg(sheet: &Sheet, name: &str, title: &str) -> String {
         root.present().expect("drawing into memory works");
     }
     let body = raw.split_once('\n').map_or("", |(_, body)| body);
-    let mut label = String::new();
-    for c in sanitize_line(title).chars() {
-        match c {
-            '<' => label.push_str("&lt;"),
-            '>' => label.push_str("&gt;"),
-            '&' => label.push_str("&amp;"),
-            '"' => label.push_str("&quot;"),
-            other => label.push(other),
-        }
-    }
+    let label = sanitize_line(title).replace('&', "&amp;").replace('"', "&quot;");
+    let label = label.replace('<', "&lt;").replace('>', "&gt;");
     let Rgb(r, g, b) = SEED_COLOR;
     let seed = format!(" stroke=\"#{r:02X}{g:02X}{b:02X}\"");
     // The body contains user-provided names.

@@ -4,11 +4,13 @@
 use wavetank_protocol::Nanos;
 
 use super::{
+    Plot,
     input::Inputs,
     sheet::{Annotations, BLUE, Panel, Sheet, Stroke, Swatch, VERMILION, left_margin},
     spread::decimate,
     ticks::{Axis, duration_text},
 };
+use crate::units::plural;
 
 /// Draws the plot; `None` without samples.
 pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
@@ -41,8 +43,8 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
         legend.push((Swatch::Line(by_all), "all reachable nodes mark it dead".to_string()));
     }
     let mut sheet = Sheet::new();
-    let many = if crashes == 1 { "1 crash".into() } else { format!("{crashes} crashes") };
-    let runs = if inputs.runs == 1 { "1 run".into() } else { format!("{} runs", inputs.runs) };
+    let many = plural(crashes, "crash");
+    let runs = plural(inputs.runs, "run");
     let by_first_words = words(first, "first detection", "never detected");
     let by_all_words = words(all, "detection by all nodes", "never detected by all nodes");
     let subtitle = format!("{many} in {runs}; {by_first_words}; {by_all_words}.");
@@ -67,27 +69,32 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
 }
 
 /// Plots how long failed Serf members took to reconnect. Returns `None` if there are no samples.
-pub(super) fn reconnects(inputs: &Inputs, title: &str) -> Option<Sheet> {
+pub(super) fn reconnects(inputs: &Inputs) -> Option<Plot> {
     let samples = &inputs.reconnects;
-    let occasions = match samples.len() {
-        0 => return None,
-        1 => "1 returning member".into(),
-        n => format!("{n} returning members"),
+    if samples.is_empty() {
+        return None;
+    }
+    let title = match median(samples) {
+        Some(after) => format!("Median reconnect time is {}", duration_text(after)),
+        None => "Most failed members never reconnect".to_owned(),
     };
-    let runs = if inputs.runs == 1 { "1 run".into() } else { format!("{} runs", inputs.runs) };
+    let occasions = plural(samples.len(), "returning member");
+    let runs = plural(inputs.runs, "run");
     let last = samples.iter().filter_map(|v| *v).max().unwrap_or(inputs.simulated).max(1);
     let end = last as f64 * 1.06;
     let mut sheet = Sheet::new();
     let words = words(samples, "reconnection", "never reconnected");
-    sheet.header(title, &format!("{occasions} in {runs}; {words}."), &[]);
+    sheet.header(&title, &format!("{occasions} in {runs}; {words}."), &[]);
     let (x, unit) = Axis::time(0.0, end, 5);
     let x_title = format!("time since the member became reachable ({unit})");
     let (y, y_title) = (Axis::percent(), "members reconnected");
-    let annotations = Annotations { named: &[], shows_words: false };
+    let annotations = Annotations::NONE;
     let panel =
         sheet.panel(left_margin([&y]), (x, Some(&x_title)), (y, y_title), &annotations, 190.0);
     sheet.line(ecdf_points(&panel, samples, end), Stroke::solid(BLUE, 2.5));
-    Some(sheet)
+    let caption = "Time from the end of a partition or a restart until the first node that had marked the member failed \
+        marks it alive again. The curve ends below 100% if some members never reconnected.";
+    Some(Plot::new("reconnect".into(), title, caption, sheet))
 }
 
 /// Returns a title with the median time until all nodes detect a crash.
@@ -100,16 +107,6 @@ pub(super) fn finding(inputs: &Inputs) -> String {
             format!("Median failure detection time is {}", duration_text(after))
         }
         (_, None) => "Most crashes are never detected by all nodes".to_owned(),
-    }
-}
-
-/// Returns a title with the median reconnect time.
-pub(super) fn finding_of_reconnects(inputs: &Inputs) -> String {
-    match median(&inputs.reconnects) {
-        Some(after) => {
-            format!("Median reconnect time is {}", duration_text(after))
-        }
-        None => "Most failed members never reconnect".to_owned(),
     }
 }
 

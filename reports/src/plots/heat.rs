@@ -4,8 +4,6 @@
 //! blindness. Infinite values are hatched, cells that fail a threshold are marked, and the best
 //! cell is outlined.
 
-use std::borrow::Cow;
-
 use wavetank_sim_core::outcome::Unit;
 
 use super::{
@@ -49,11 +47,7 @@ pub(crate) struct HeatCell {
 const BEST_CELL_FRAME: Stroke = Stroke::solid(INK, 2.2);
 
 /// Draws the plot; `None` without values.
-pub(crate) fn plot(
-    name: String,
-    caption: impl Into<Cow<'static, str>>,
-    heat: &HeatMap,
-) -> Option<Plot> {
+pub(crate) fn plot(name: String, caption: String, heat: &HeatMap) -> Option<Plot> {
     Some(Plot::new(name, heat.title.clone(), caption, sheet(heat)?))
 }
 

@@ -46,7 +46,6 @@ impl PlanFacts {
             fanout: config.gossip_nodes,
             interval: config.gossip_interval,
             loss: mean_loss(&plan.network.default.loss),
-            failed: 0.0,
         };
         let gossips = config.gossip_interval > 0 && config.gossip_nodes > 0;
         Self {
@@ -108,14 +107,12 @@ pub struct ConvergenceFormula {
     pub interval: Nanos,
     /// The fraction of packets lost.
     pub loss: f64,
-    /// The fraction of nodes that have failed.
-    pub failed: f64,
 }
 
 impl ConvergenceFormula {
     /// Returns the fraction of nodes reached after `after` nanoseconds.
     pub fn share(&self, after: f64) -> f64 {
-        let spread = f64::from(self.fanout) * (1.0 - self.loss) * (1.0 - self.failed) / 2.0;
+        let spread = f64::from(self.fanout) * (1.0 - self.loss) / 2.0;
         let rounds = after / self.interval as f64;
         1.0 / (1.0 + (self.nodes as f64 + 1.0) * libm::exp(-spread * rounds))
     }
@@ -123,7 +120,7 @@ impl ConvergenceFormula {
     /// Returns the time in nanoseconds to reach this fraction of nodes, or infinity if it is never
     /// reached.
     pub fn time(&self, share: f64) -> f64 {
-        let spread = f64::from(self.fanout) * (1.0 - self.loss) * (1.0 - self.failed) / 2.0;
+        let spread = f64::from(self.fanout) * (1.0 - self.loss) / 2.0;
         let odds = (1.0 / share - 1.0) / (self.nodes as f64 + 1.0);
         -libm::log(odds) / spread * self.interval as f64
     }
@@ -132,8 +129,6 @@ impl ConvergenceFormula {
 /// The dissemination of one change in one run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SpreadCurve<'a> {
-    /// Seed of the run.
-    pub seed: u64,
     /// The time from the change to the end of the run.
     pub time_left: Nanos,
     /// The number of live, reachable nodes.
@@ -145,8 +140,6 @@ pub struct SpreadCurve<'a> {
 /// One curve of one run over simulated time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series<'a> {
-    /// Seed of the run.
-    pub seed: u64,
     /// When the run ended.
     pub end: Nanos,
     /// Nanoseconds since the start of the run, and the value from then on.
@@ -155,15 +148,6 @@ pub struct Series<'a> {
 
 /// A step function: pairs of a time and the value from that time on.
 pub type Points = Vec<(Nanos, f64)>;
-
-/// A timeline event that occurred at the same time in every run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommonEntry {
-    /// The simulated time of the event.
-    pub at: Nanos,
-    /// The event's action.
-    pub label: String,
-}
 
 /// The input data for all plots of a report.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -202,16 +186,16 @@ pub struct Inputs<'a> {
     pub detection_all: Vec<Option<Nanos>>,
     /// Sorted samples of `reconnect.time`, with missing samples last.
     pub reconnects: Vec<Option<Nanos>>,
-    /// Each run's seed, end time and number of running nodes marked dead over time.
-    pub false_positives: Vec<(u64, Nanos, Points)>,
+    /// Each run's end time and number of running nodes marked dead over time.
+    pub false_positives: Vec<(Nanos, Points)>,
     /// Whether some false positives are not plotted, because a run lists only the worst ones.
     pub has_unlisted_false_positives: bool,
     /// The first run's seed, and its nodes' views of the nodes that crashed or left.
     pub timelines: (u64, &'a [StatusTimeline]),
     /// Curves over the whole run, by name.
     pub curves: BTreeMap<String, Vec<Series<'a>>>,
-    /// The timeline events to annotate in plots of the whole run.
-    pub common_entries: Vec<CommonEntry>,
+    /// The time and action of each timeline event to annotate in plots of the whole run.
+    pub common_entries: Vec<(f64, String)>,
 }
 
 impl<'a> Inputs<'a> {
@@ -232,7 +216,7 @@ impl<'a> Inputs<'a> {
             false_positives: report
                 .runs
                 .iter()
-                .map(|run| (run.seed, run.simulated_ns, held_dead(run)))
+                .map(|run| (run.simulated_ns, held_dead(run)))
                 .collect(),
             has_unlisted_false_positives: report.runs.iter().any(|run| {
                 run.count(&metrics::FALSE_POSITIVES) > Some(false_positives(run).count() as u64)
@@ -251,11 +235,7 @@ impl<'a> Inputs<'a> {
             let end = ends.get(&seed).copied().unwrap_or(inputs.simulated);
             let map = match name {
                 _ if curve.occurrence.is_empty() => {
-                    inputs.curves.entry(name.into()).or_default().push(Series {
-                        seed,
-                        end,
-                        points,
-                    });
+                    inputs.curves.entry(name.into()).or_default().push(Series { end, points });
                     continue;
                 }
                 "dissemination" => &mut inputs.dissemination,
@@ -271,7 +251,6 @@ impl<'a> Inputs<'a> {
                 .split_once('#')
                 .map_or(curve.occurrence.as_str(), |(entry, _)| entry);
             map.entry(entry.into()).or_default().push(SpreadCurve {
-                seed,
                 time_left: end.saturating_sub(curve.at_ns),
                 members: curve.members,
                 points,
@@ -331,7 +310,7 @@ fn held_dead(run: &Run) -> Vec<(Nanos, f64)> {
 
 /// Returns the timeline events that occurred at the same time in all runs. An event with a random
 /// time would be misplaced for all but one run.
-fn common_entries(report: &Report) -> Vec<CommonEntry> {
+fn common_entries(report: &Report) -> Vec<(f64, String)> {
     let Some((first, rest)) = report.runs.split_first() else { return Vec::new() };
     let rest: Vec<BTreeSet<(&str, Nanos)>> = rest
         .iter()
@@ -345,5 +324,5 @@ fn common_entries(report: &Report) -> Vec<CommonEntry> {
         shared.retain(|h| !h.occurrence.contains('#'));
         shared.truncate(MAX_COMMON_ENTRIES);
     }
-    shared.into_iter().map(|h| CommonEntry { at: h.at, label: h.action.clone() }).collect()
+    shared.into_iter().map(|h| (h.at as f64, h.action.clone())).collect()
 }

@@ -27,6 +27,11 @@ pub(super) struct LevelCurve<'a> {
     pub factor: f64,
 }
 
+/// Returns an unscaled curve of whole numbers.
+pub(super) const fn level<'a>(curve: &'a str, y: &'a str, color: Rgb) -> LevelCurve<'a> {
+    LevelCurve { curve, y, color, whole: true, factor: 1.0 }
+}
+
 /// Draws the curves that the report has; `None` if it has none of them.
 pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Option<Sheet> {
     let present: Vec<_> = levels.iter().filter(|l| !inputs.curve(l.curve).is_empty()).collect();
@@ -44,7 +49,6 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
         vec![(Swatch::Line(mean), "this run".to_string())]
     };
     sheet.header(title, "", &legend);
-    let named = entry_annotations(inputs);
     let (panel_height, ticks) = if present.len() == 1 { (150.0, 4) } else { (78.0, 2) };
     let bins: Vec<_> =
         present.iter().map(|l| pooled(inputs.curve(l.curve), inputs.simulated, l.factor)).collect();
@@ -62,7 +66,7 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
         let (x, unit) = Axis::time(0.0, inputs.simulated as f64, 6);
         let x_title = format!("simulated time ({unit})");
         let x_title = (i == last).then_some(x_title.as_str());
-        let annotations = Annotations { named: &named, shows_words: i == 0 };
+        let annotations = Annotations { named: &inputs.common_entries, shows_words: i == 0 };
         let panel = sheet.panel(left, (x, x_title), (y, level.y), &annotations, panel_height);
         let points = |value: fn(&Bin) -> f64| -> Vec<(f64, f64)> {
             let end = inputs.simulated as f64;
@@ -96,11 +100,6 @@ fn pooled(series: &[Series], end: Nanos, factor: f64) -> Vec<Bin> {
         .collect()
 }
 
-/// Returns the time and action of each timeline event to annotate.
-pub(super) fn entry_annotations(inputs: &Inputs) -> Vec<(f64, String)> {
-    inputs.common_entries.iter().map(|m| (m.at as f64, m.label.clone())).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -108,10 +107,7 @@ mod tests {
     #[test]
     fn a_run_contributes_to_bins_only_until_it_ends() {
         let [short, long] = [[(0, 8.0)], [(0, 2.0)]];
-        let series = [
-            Series { seed: 1, end: 500, points: &short },
-            Series { seed: 2, end: 1000, points: &long },
-        ];
+        let series = [Series { end: 500, points: &short }, Series { end: 1000, points: &long }];
         let bins = pooled(&series, 1000, 1.0);
         let rounded = |bin: &Bin| [bin.mean, bin.min, bin.max].map(f64::round);
         assert_eq!(rounded(&bins[BINS / 2 - 1]), [5.0, 2.0, 8.0]);

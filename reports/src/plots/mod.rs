@@ -37,9 +37,7 @@ pub(crate) mod steps;
 pub(crate) mod ticks;
 mod views;
 
-use std::borrow::Cow;
-
-pub use input::{CommonEntry, ConvergenceFormula, Inputs, PlanFacts, Series, SpreadCurve};
+pub use input::{ConvergenceFormula, Inputs, PlanFacts, Series, SpreadCurve};
 pub use lines::{LabelledAxis, Line, Lines};
 pub use locks::Locks;
 
@@ -49,9 +47,9 @@ use crate::{
     report::{dissemination::Curves, stages::Stages},
     units::plural,
 };
-use levels::LevelCurve;
+use levels::{LevelCurve, level};
 use sheet::{BLUE, ORANGE, Sheet, VERMILION};
-use spread::SpreadLabels;
+use spread::SpreadKind;
 
 /// The maximum number of timeline events that get their own plot, per kind of plot.
 const MAX_ENTRY_PLOTS: usize = 6;
@@ -64,7 +62,7 @@ pub struct Plot {
     /// The title, which states the main result.
     pub title: String,
     /// A short explanation of how to read the plot.
-    pub caption: Cow<'static, str>,
+    pub caption: String,
     /// The plot as an SVG document that scales to the width it is given.
     pub svg: String,
     /// The axes and series as JSON, used for tooltips in the HTML report.
@@ -76,7 +74,7 @@ impl Plot {
     pub(crate) fn new(
         name: String,
         title: String,
-        caption: impl Into<Cow<'static, str>>,
+        caption: impl Into<String>,
         sheet: Sheet,
     ) -> Self {
         Self {
@@ -114,47 +112,29 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
     plots.extend(inputs.stages.iter().map(Stages::plot));
     plots.extend(inputs.roles.iter().map(roles::Roles::plot));
     plots.extend(inputs.pooled.iter().map(Curves::plot));
-    for (i, (entry, spreads)) in inputs.dissemination.iter().take(MAX_ENTRY_PLOTS).enumerate() {
-        let title = spread::finding(entry, "reach all nodes", spreads);
-        let labels = SpreadLabels {
-            title: &title,
-            x: "time since the change",
-            y: "nodes that received the update",
-            done: "reach all nodes",
-            undrawn: inputs.undrawn.get(entry.as_str()).copied().unwrap_or(0),
-        };
-        let formula = inputs.plan_facts.convergence_formula.as_ref();
-        let mut caption =
-            "Includes the nodes that were running and reachable when the change happened."
-                .to_owned();
-        if formula.is_some() {
-            caption += " The dashed line is the formula from Serf's former convergence simulator, which ignores \
+    let mut caption =
+        "Includes the nodes that were running and reachable when the change happened.".to_owned();
+    if inputs.plan_facts.convergence_formula.is_some() {
+        caption += " The dashed line is the formula from Serf's former convergence simulator, which ignores \
                 latency, the retransmit limit, piggybacking on probes and push/pull syncs.";
-        }
-        if let Some(sheet) = spread::sheet(&labels, spreads, formula) {
-            plots.push(Plot::new(numbered("spread", i), title, caption, sheet));
-        }
     }
+    let words = ["time since the change", "nodes that received the update", "reach all nodes"];
+    let updates = SpreadKind { name: "spread", words, formula: true, caption: &caption };
+    plots.extend(updates.plots(inputs, &inputs.dissemination));
     plots.extend(delegates::spreads(inputs));
     if let Some(sheet) = ecdf::sheet(inputs) {
         let caption = "A curve ends below 100% if some crashes were never detected.";
         plots.push(Plot::new("detection".into(), ecdf::finding(inputs), caption, sheet));
     }
-    plots.extend(delegates::reconnects(inputs));
-    for (i, (entry, spreads)) in inputs.detection.iter().take(MAX_ENTRY_PLOTS).enumerate() {
-        let title = spread::finding(entry, "be detected by all nodes", spreads);
-        let labels = SpreadLabels {
-            title: &title,
-            x: "time since the crash",
-            y: "nodes that marked the crashed node dead",
-            done: "be detected by all nodes",
-            undrawn: inputs.undrawn.get(entry.as_str()).copied().unwrap_or(0),
-        };
-        let caption = "The curve is flat until a probe fails and the suspicion timeout expires.";
-        if let Some(sheet) = spread::sheet(&labels, spreads, None) {
-            plots.push(Plot::new(numbered("detection-spread", i), title, caption, sheet));
-        }
-    }
+    plots.extend(ecdf::reconnects(inputs));
+    let caption = "The curve is flat until a probe fails and the suspicion timeout expires.";
+    let words = [
+        "time since the crash",
+        "nodes that marked the crashed node dead",
+        "be detected by all nodes",
+    ];
+    let crashes = SpreadKind { name: "detection-spread", words, formula: false, caption };
+    plots.extend(crashes.plots(inputs, &inputs.detection));
     let (seed, timelines) = &inputs.timelines;
     for (i, timeline) in timelines.iter().enumerate() {
         let caption = "Bars grow taller from alive to suspect to dead. The dotted line marks the crash or leave. With \
@@ -166,21 +146,9 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
     }
     let caption = "A record is one node's view of another node. Each panel has its own scale.";
     let counts = [
-        LevelCurve { curve: "alive", y: "alive records", color: BLUE, whole: true, factor: 1.0 },
-        LevelCurve {
-            curve: "suspect",
-            y: "suspect records",
-            color: ORANGE,
-            whole: true,
-            factor: 1.0,
-        },
-        LevelCurve {
-            curve: "dead",
-            y: "dead or left records",
-            color: VERMILION,
-            whole: true,
-            factor: 1.0,
-        },
+        level("alive", "alive records", BLUE),
+        level("suspect", "suspect records", ORANGE),
+        level("dead", "dead or left records", VERMILION),
     ];
     let dead_records = |n: f64| plural(n, "dead or left record");
     let title = match ["suspect", "dead"].map(|curve| inputs.peak(curve)) {
@@ -198,19 +166,10 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
     let caption = "Broadcasts waiting to be sent. A queue that does not drain means that the cluster cannot keep up.";
     let queue = [
         LevelCurve {
-            curve: metrics::QUEUE_DEPTH.name,
-            y: "mean queue depth per node",
-            color: BLUE,
             whole: false,
-            factor: 1.0,
+            ..level(metrics::QUEUE_DEPTH.name, "mean queue depth per node", BLUE)
         },
-        LevelCurve {
-            curve: metrics::QUEUE_DEPTH_MAX.name,
-            y: "max queue depth on any node",
-            color: BLUE,
-            whole: true,
-            factor: 1.0,
-        },
+        level(metrics::QUEUE_DEPTH_MAX.name, "max queue depth on any node", BLUE),
     ];
     if queue.iter().any(|level| inputs.is_ever_nonzero(level.curve)) {
         let title = format!(
@@ -220,26 +179,16 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
         plots.extend(levels_plot(inputs, "queue", title, caption, &queue));
     }
     plots.extend(delegates::levels(inputs));
-    let (curve, y) = ("raft.tolerance", "servers that can fail");
-    let tolerance = [LevelCurve { curve, y, color: BLUE, whole: true, factor: 1.0 }];
+    let tolerance = [level("raft.tolerance", "servers that can fail", BLUE)];
     let caption = "Running voters beyond the quorum. At 0, the next failure ends all writes.";
     plots.extend(levels_plot(inputs, "tolerance", "Failure tolerance".into(), caption, &tolerance));
     let caption = "Lifeguard's local health score. 0 is healthy, and each additional point slows the node's probes.";
     let health = [
         LevelCurve {
-            curve: metrics::HEALTH_SCORE.name,
-            y: "mean health score per node",
-            color: BLUE,
             whole: false,
-            factor: 1.0,
+            ..level(metrics::HEALTH_SCORE.name, "mean health score per node", BLUE)
         },
-        LevelCurve {
-            curve: "health.score.max",
-            y: "max health score on any node",
-            color: BLUE,
-            whole: true,
-            factor: 1.0,
-        },
+        level("health.score.max", "max health score on any node", BLUE),
     ];
     let title = match inputs.peak("health.score.max") {
         0.0 => "Health score stays at 0 on all nodes".to_owned(),
@@ -265,8 +214,7 @@ fn false_positives(inputs: &Inputs) -> Option<Plot> {
     const CURVE: &str = "false positives";
     let runs = &inputs.false_positives;
     runs.iter().find(|(.., points)| points.len() > 1)?;
-    let series =
-        runs.iter().map(|(seed, end, points)| Series { seed: *seed, end: *end, points }).collect();
+    let series = runs.iter().map(|(end, points)| Series { end: *end, points }).collect();
     let own = Inputs {
         runs: inputs.runs,
         simulated: inputs.simulated,
@@ -274,13 +222,7 @@ fn false_positives(inputs: &Inputs) -> Option<Plot> {
         curves: [(CURVE.to_owned(), series)].into(),
         ..Inputs::default()
     };
-    let level = LevelCurve {
-        curve: CURVE,
-        y: "running nodes marked dead",
-        color: VERMILION,
-        whole: true,
-        factor: 1.0,
-    };
+    let curve = level(CURVE, "running nodes marked dead", VERMILION);
     let (most, caption) = if inputs.has_unlisted_false_positives {
         ("At least", "There were too many false positives to list, so only the worst are shown.")
     } else {
@@ -288,7 +230,7 @@ fn false_positives(inputs: &Inputs) -> Option<Plot> {
     };
     let members = plural(own.peak(CURVE), "running node");
     let title = format!("{most} {members} marked dead at the same time");
-    levels_plot(&own, "false-positives", title, caption, &[level])
+    levels_plot(&own, "false-positives", title, caption, &[curve])
 }
 
 /// `name`, `name-2`, `name-3`, ...
@@ -316,7 +258,6 @@ pub(crate) mod tests {
                 fanout: 3,
                 interval: 200 * MILLISECOND,
                 loss: 0.01,
-                failed: 0.0,
             }),
             suspicion: Some((7 * SECOND, 42 * SECOND)),
             partition_duration: None,
@@ -446,7 +387,7 @@ pub(crate) mod tests {
     fn the_title_gives_a_lower_bound_if_some_false_positives_are_unlisted() {
         let title = |has_unlisted_false_positives| {
             let held = vec![(0, 0.0), (5, 64.0)];
-            let false_positives = vec![(1, 9, held)];
+            let false_positives = vec![(9, held)];
             let inputs = Inputs {
                 runs: 1,
                 simulated: 9,
@@ -464,7 +405,7 @@ pub(crate) mod tests {
     fn titles_mention_left_records_and_use_the_singular_for_one() {
         let title = |curve: &str, level: f64, name: &str| {
             let points = [(0, level)];
-            let series = vec![Series { seed: 1, end: 9, points: &points }];
+            let series = vec![Series { end: 9, points: &points }];
             let curves = [(curve.to_owned(), series)].into();
             let inputs = Inputs { runs: 1, simulated: 9, curves, ..Inputs::default() };
             all(&inputs).into_iter().find(|plot| plot.name == name).expect("the plot exists").title
@@ -483,8 +424,7 @@ pub(crate) mod tests {
 
     #[test]
     fn the_convergence_formula_matches_the_published_formula() {
-        let formula =
-            ConvergenceFormula { nodes: 100, fanout: 3, interval: SECOND, loss: 0.0, failed: 0.0 };
+        let formula = ConvergenceFormula { nodes: 100, fanout: 3, interval: SECOND, loss: 0.0 };
         assert_eq!(formula.share(0.0), 1.0 / 102.0);
         let half = formula.time(0.5);
         assert!((formula.share(half) - 0.5).abs() < 1e-12);

@@ -21,7 +21,6 @@ pub(super) struct Scale {
     pub axis: Axis,
     /// The unit that the labels leave out; may be empty.
     pub unit: String,
-    log: bool,
     /// The coordinate of infinite values, if there are any.
     never: Option<f64>,
 }
@@ -115,7 +114,7 @@ impl Scale {
         if value.is_infinite() && value > 0.0 {
             return self.never.unwrap_or(self.axis.high);
         }
-        if !self.log {
+        if !self.axis.log {
             return value;
         }
         if value > 0.0 { libm::log(value) } else { self.axis.low }
@@ -129,13 +128,13 @@ impl Scale {
             self.axis.high
         };
         value.is_finite()
-            && (value > 0.0 || !self.log)
+            && (value > 0.0 || !self.axis.log)
             && (self.axis.low..=end).contains(&self.coordinate(value))
     }
 
     /// Returns the axis title, with the unit that the tick labels omit.
     pub fn title(&self, words: &str) -> String {
-        let log = if self.log { ", log scale" } else { "" };
+        let log = if self.axis.log { ", log scale" } else { "" };
         match (self.unit.as_str(), log) {
             ("", "") => words.to_owned(),
             ("", _) => format!("{words} (log scale)"),
@@ -161,7 +160,7 @@ impl Scale {
             }
             unit => (Axis::between(low, high, ticks), unit_in_title(unit)),
         };
-        Self { axis, unit, log: false, never: None }
+        Self { axis, unit, never: None }
     }
 
     fn logarithmic(low: f64, high: f64, ticks: u32, unit: Unit) -> Self {
@@ -183,7 +182,7 @@ impl Scale {
         } else {
             unit_in_title(unit)
         };
-        Self { axis, unit, log: true, never: None }
+        Self { axis, unit, never: None }
     }
 }
 

@@ -6,6 +6,7 @@
 
 pub(crate) use super::draw::text_width;
 use super::{marker::Marker, ticks::Axis};
+use crate::terminal::lines::words_with;
 
 /// Width of a new sheet, in units.
 pub(crate) const WIDTH: f64 = 400.0;
@@ -427,20 +428,7 @@ pub(crate) fn wrap(text: &str, font: Font, width: f64) -> Vec<String> {
 /// Splits text into words, keeping each number with its unit.
 fn words(text: &str) -> Vec<String> {
     const UNITS: [&str; 4] = ["B/s", "kB/s", "MB/s", "GB/s"];
-    let mut words: Vec<String> = Vec::new();
-    for word in text.split(' ').filter(|w| !w.is_empty()) {
-        match words.last_mut() {
-            Some(number)
-                if UNITS.contains(&word.trim_end_matches(['.', ',', ';', ':']))
-                    && number.ends_with(|c: char| c.is_ascii_digit()) =>
-            {
-                number.push(' ');
-                number.push_str(word);
-            }
-            _ => words.push(word.to_string()),
-        }
-    }
-    words
+    words_with(text, |word| UNITS.contains(&word.trim_end_matches(['.', ',', ';', ':'])))
 }
 
 /// Shortens a text that does not fit by an ellipsis in its middle, since the names of nodes differ

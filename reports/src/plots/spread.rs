@@ -2,8 +2,12 @@
 //! line per change and run, the median, the p10 to p90 band, and the formula from Serf's former
 //! convergence simulator.
 
+use std::collections::BTreeMap;
+
 use super::{
-    input::{ConvergenceFormula, SpreadCurve},
+    MAX_ENTRY_PLOTS, Plot,
+    input::{ConvergenceFormula, Inputs, SpreadCurve},
+    numbered,
     sheet::{Annotations, BLUE, INK, SEED_COLOR, Sheet, Stroke, Swatch, left_margin, tint},
     steps,
     ticks::{Axis, duration_text},
@@ -15,8 +19,39 @@ const MAX_LINES: usize = 40;
 /// Times at which runs are pooled.
 const POOLED_POINTS: usize = 200;
 
+/// The labels for the dissemination plots of one kind of message.
+pub(super) struct SpreadKind<'a> {
+    /// The file name, without an extension.
+    pub name: &'a str,
+    /// The x-axis title, the y-axis title, and a verb phrase for completion.
+    pub words: [&'a str; 3],
+    /// Whether the formula from Serf's convergence simulator applies.
+    pub formula: bool,
+    pub caption: &'a str,
+}
+
+impl SpreadKind<'_> {
+    /// Returns one plot per timeline event.
+    pub fn plots(
+        &self,
+        inputs: &Inputs,
+        entries: &BTreeMap<String, Vec<SpreadCurve>>,
+    ) -> Vec<Plot> {
+        let [x, y, done] = self.words;
+        let formula = inputs.plan_facts.convergence_formula.as_ref().filter(|_| self.formula);
+        let shown = entries.iter().take(MAX_ENTRY_PLOTS).enumerate();
+        let plots = shown.filter_map(|(i, (entry, all))| {
+            let title = finding(entry, done, all);
+            let undrawn = inputs.undrawn.get(entry.as_str()).copied().unwrap_or(0);
+            let sheet = sheet(&SpreadLabels { title: &title, x, y, done, undrawn }, all, formula)?;
+            Some(Plot::new(numbered(self.name, i), title, self.caption, sheet))
+        });
+        plots.collect()
+    }
+}
+
 /// The labels of a dissemination plot.
-pub(super) struct SpreadLabels<'a> {
+struct SpreadLabels<'a> {
     /// The title, from [`finding`].
     pub title: &'a str,
     pub x: &'a str,
@@ -28,7 +63,7 @@ pub(super) struct SpreadLabels<'a> {
 }
 
 /// Draws the plot; `None` without curves.
-pub(super) fn sheet(
+fn sheet(
     words: &SpreadLabels,
     spreads: &[SpreadCurve],
     formula: Option<&ConvergenceFormula>,
@@ -123,7 +158,7 @@ fn axis_end(spreads: &[SpreadCurve]) -> Option<(f64, String)> {
 
 /// Returns the title for a timeline event: `“update”: median time to reach all nodes is 575ms`.
 /// `done` is a verb phrase such as `reach all nodes`.
-pub(super) fn finding(entry: &str, done: &str, spreads: &[SpreadCurve]) -> String {
+fn finding(entry: &str, done: &str, spreads: &[SpreadCurve]) -> String {
     let times = completion_times(spreads);
     let middle = steps::quantile(&times, 0.5);
     let never = times.iter().filter(|t| t.is_infinite()).count();
@@ -224,7 +259,7 @@ mod tests {
     fn a_straggler_is_noted_but_does_not_stretch_the_axis() {
         let spread = |last| [(0, 98.0), (1_000, 99.0), (last, 100.0)];
         let (near, far) = (spread(2_000), spread(30_000_000_000));
-        let curve = |points| SpreadCurve { seed: 1, time_left: SECOND, members: 100, points };
+        let curve = |points| SpreadCurve { time_left: SECOND, members: 100, points };
         assert_eq!(axis_end(&[curve(&near)]), Some((2_000.0, String::new())));
         let (end, words) = axis_end(&[curve(&far)]).expect("the curve has points");
         assert_eq!((end, words.contains("30.0s")), (2_000.0, true));
@@ -238,8 +273,7 @@ mod tests {
         let (full, short) = ([(500_000_000, 2.0)], [(500_000_000, 1.0)]);
         let title = |never: usize, many: usize| {
             let points = |i| if i < never { &short } else { &full };
-            let curve =
-                |i| SpreadCurve { seed: 1, time_left: SECOND, members: 2, points: points(i) };
+            let curve = |i| SpreadCurve { time_left: SECOND, members: 2, points: points(i) };
             finding("up", "reach all nodes", &(0..many).map(curve).collect::<Vec<_>>())
         };
         assert_eq!(title(1, 3), "“up”: median time to reach all nodes is 500ms");

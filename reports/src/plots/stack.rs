@@ -4,7 +4,6 @@ use wavetank_sim_core::outcome::Unit;
 
 use super::{
     input::{Inputs, Series},
-    levels::entry_annotations,
     sheet::{
         Annotations, BLUE, PAPER, Rgb, SKY, Sheet, Stroke, Swatch, VERMILION, YELLOW, left_margin,
     },
@@ -60,8 +59,7 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<(Sheet, String)> {
     let whole_ticks = false;
     let y = Axis::from_zero(high / divisor, 4, whole_ticks);
     let y_title = format!("payload sent by all nodes ({unit})");
-    let named = entry_annotations(inputs);
-    let annotations = Annotations { named: &named, shows_words: true };
+    let annotations = Annotations { named: &inputs.common_entries, shows_words: true };
     let panel =
         sheet.panel(left_margin([&y]), (x, Some(&x_title)), (y, &y_title), &annotations, 180.0);
     let corner = |(i, v): (usize, &f64)| {
@@ -92,7 +90,7 @@ mod tests {
     #[test]
     fn the_title_shows_the_peak_of_the_curve() {
         let burst: Vec<_> = (0..240).map(|i| (i, if i == 100 { 20_000.0 } else { 0.0 })).collect();
-        let series = vec![Series { seed: 1, end: 240, points: &burst }];
+        let series = vec![Series { end: 240, points: &burst }];
         let curves = [("bandwidth.gossip".to_owned(), series)].into();
         let inputs = Inputs { runs: 1, simulated: 240, curves, ..Inputs::default() };
         let (_, title) = sheet(&inputs).expect("the plot exists");

@@ -6,11 +6,11 @@
 use wavetank_sim_core::{
     expectation::Tally,
     metrics::{self, FAMILIES, Family},
-    outcome::{MetricKind, Unit},
+    outcome::MetricKind,
 };
 
 use super::{MetricView, Run};
-use crate::units::brief;
+use crate::units::number;
 
 /// The value that all formats show for a metric that had nothing to measure.
 pub const NO_DATA: &str = "no data";
@@ -71,10 +71,6 @@ pub(crate) fn excuses(tally: &Tally) -> Option<String> {
 
 fn join(items: impl Iterator<Item = String>, separator: &str) -> Option<String> {
     items.reduce(|list, item| list + separator + &item)
-}
-
-fn number(n: u64) -> String {
-    brief(n as f64, Unit::Count)
 }
 
 impl MetricView<'_> {

@@ -298,10 +298,6 @@ pub struct Run {
     /// Total running time of all nodes, in hours. Counter rates are relative to this exposure.
     #[serde(default)]
     pub exposure_node_hours: f64,
-    /// Node-hours by metric, for runs merged from several configurations that do not all have every
-    /// metric.
-    #[serde(skip)]
-    pub exposures: OrderedMap<f64>,
     /// The origin of each trend sample, in the same order as the values.
     #[serde(default)]
     pub origins: OrderedMap<Vec<Origin>>,
@@ -335,11 +331,6 @@ pub struct Run {
 }
 
 impl Run {
-    /// Returns the node-hours over which a metric was measured.
-    pub(crate) fn exposure_of(&self, metric: &str) -> f64 {
-        self.exposures.get(metric).copied().unwrap_or(self.exposure_node_hours)
-    }
-
     /// Returns the value of a counter, or `None` if the run lacks it.
     pub(crate) fn count(&self, metric: &Metric) -> Option<u64> {
         match self.metrics.get(metric.name)? {
@@ -358,7 +349,7 @@ impl Run {
     /// weight. A gauge is weighted by node-hours, or by node count if no node ran.
     pub(crate) fn part_of_mean(&self, metric: &str) -> (f64, f64) {
         if let Some(level) = self.levels.get(metric) {
-            let exposure = self.exposure_of(metric);
+            let exposure = self.exposure_node_hours;
             let weight = if exposure > 0.0 { exposure } else { level.nodes as f64 };
             return (level.mean * weight, weight);
         }

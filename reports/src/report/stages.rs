@@ -8,7 +8,7 @@ use wavetank_sim_core::{
 };
 
 use super::Report;
-use crate::units::{brief, human_or_never};
+use crate::units::{human_or_never, number};
 
 /// The wording for one stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -65,14 +65,14 @@ impl Breakdown {
             [_, 0] => return None,
             [0, _] => time(all.sorted().mean()),
             counts => {
-                let [never, all] = counts.map(|count| brief(count as f64, Unit::Count));
+                let [never, all] = counts.map(number);
                 format!("never ({never} of {all})")
             }
         };
         // A longer run may have seen the end of these periods.
         let total = match all.pending(&family::DNS) {
             0 => total,
-            pending => format!("{total} ({} pending)", brief(pending as f64, Unit::Count)),
+            pending => format!("{total} ({} pending)", number(pending)),
         };
         Some(Self { label, means, total, largest })
     }

@@ -191,7 +191,7 @@ impl<'a> MetricView<'a> {
 
     /// Returns the runs behind [`MetricView::mean`].
     pub(crate) fn mean_by_run(&self) -> RunRatio {
-        RunRatio::mean(self.parts_of_mean(), 0.0)
+        RunRatio::mean(self.parts_of_mean())
     }
 
     /// Returns the samples of each run.
@@ -226,7 +226,7 @@ impl<'a> MetricView<'a> {
 
     /// Returns the runs behind [`MetricView::rate`].
     pub(crate) fn rate_by_run(&self) -> RunRatio {
-        RunRatio::mean(self.counts().into_iter().map(|(count, hours)| (count as f64, hours)), 0.0)
+        RunRatio::mean(self.counts().into_iter().map(|(count, hours)| (count as f64, hours)))
     }
 
     /// Returns the number of runs in which a counter is not zero.
@@ -277,7 +277,7 @@ impl<'a> MetricView<'a> {
 
     /// Returns the count and node-hours of each run that has this counter.
     pub(crate) fn counts(&self) -> Vec<(u64, f64)> {
-        let count = |run: &&Run| Some((run.count(self.metric)?, run.exposure_of(self.metric.name)));
+        let count = |run: &&Run| Some((run.count(self.metric)?, run.exposure_node_hours));
         self.runs.iter().filter_map(count).collect()
     }
 

@@ -37,15 +37,15 @@ impl RunRatio {
         Self { runs, range: [0.0, most], min_runs: 1 }
     }
 
-    /// A mean of at least `floor`, given the sum and the weight of each run. A mean has no natural
+    /// A nonnegative mean, given the sum and the weight of each run. A mean has no natural
     /// worst case, so the next run may exceed the observed range by the width of that range
     /// downward, and by twice that upward, where times and counts have their long tail.
-    pub fn mean(runs: impl IntoIterator<Item = (f64, f64)>, floor: f64) -> Self {
+    pub fn mean(runs: impl IntoIterator<Item = (f64, f64)>) -> Self {
         let runs: Vec<_> = runs.into_iter().filter(|run| run.1 > 0.0).collect();
         let means = || runs.iter().map(|run| run.0 / run.1);
         let low = means().fold(f64::INFINITY, f64::min);
         let high = means().fold(f64::NEG_INFINITY, f64::max);
-        let range = [(low - (high - low)).max(floor), high + 2.0 * (high - low)];
+        let range = [(low - (high - low)).max(0.0), high + 2.0 * (high - low)];
         Self { runs, range, min_runs: MIN_RUNS }
     }
 
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn comparing_with_a_limit_agrees_with_the_interval() {
-        let runs = |n: u32| RunRatio::mean((1..=n).map(|i| (f64::from(i * i), 1.0)), 0.0);
+        let runs = |n: u32| RunRatio::mean((1..=n).map(|i| (f64::from(i * i), 1.0)));
         assert_eq!(runs(9).interval(), [None, None]);
         let [Some(low), Some(high)] = runs(10).interval() else { panic!("expected an interval") };
         let limits = [low - 0.01, low + 0.01, high - 0.01, high + 0.01];

@@ -87,7 +87,7 @@ pub fn intervals(sides: [&[(f64, f64)]; 2], paired: bool) -> Option<[Interval<f6
     let [a, b] = sides.map(|runs| {
         let mean = PooledMean::of(runs)?;
         let residuals: Vec<f64> = runs.iter().map(|&run| mean.residual(run)).collect();
-        Some(((mean.value, RunRatio::mean(runs.iter().copied(), 0.0).interval()), residuals))
+        Some(((mean.value, RunRatio::mean(runs.iter().copied()).interval()), residuals))
     });
     let ((a, of_a), (b, of_b)) = (a?, b?);
     let correlation = if paired { bounds::correlation(&of_a, &of_b) } else { 0.0 };

@@ -74,26 +74,18 @@ impl Permutations {
     /// Returns the p-value: the fraction of assignments whose difference is at least as far from
     /// zero as the observed one.
     pub fn p_value(&self, difference: impl Fn(&[bool]) -> f64) -> f64 {
-        p_value(self.assignments(), difference)
+        let mut all = 0_u32;
+        let mut extreme = 0_u32;
+        let mut observed = None;
+        for is_b in self.assignments() {
+            let size = libm::fabs(difference(is_b));
+            // Sums in another order may differ in the last digit.
+            let least = *observed.get_or_insert(size * (1.0 - 1e-12));
+            all += 1;
+            extreme += u32::from(size >= least);
+        }
+        if all == 0 { 1.0 } else { f64::from(extreme) / f64::from(all) }
     }
-}
-
-/// [`Permutations::p_value`] over some assignments.
-pub(super) fn p_value<'a>(
-    assignments: impl Iterator<Item = &'a [bool]>,
-    difference: impl Fn(&[bool]) -> f64,
-) -> f64 {
-    let mut all = 0_u32;
-    let mut extreme = 0_u32;
-    let mut observed = None;
-    for is_b in assignments {
-        let size = libm::fabs(difference(is_b));
-        // Sums in another order may differ in the last digit.
-        let least = *observed.get_or_insert(size * (1.0 - 1e-12));
-        all += 1;
-        extreme += u32::from(size >= least);
-    }
-    if all == 0 { 1.0 } else { f64::from(extreme) / f64::from(all) }
 }
 
 #[cfg(test)]

@@ -8,10 +8,7 @@
 
 use wavetank_sim_core::threshold::Percent;
 
-use super::{
-    permutations::{self, Permutations},
-    ranks::minus,
-};
+use super::{permutations::Permutations, ranks::minus};
 
 /// The weight of the per-run means relative to the percentile difference. It is small enough to
 /// matter only for ties.
@@ -51,7 +48,7 @@ impl PooledRuns {
             return None;
         }
         let means = self.centred_means(&merged);
-        Some(permutations::p_value(permutations.assignments(), |is_b| {
+        Some(permutations.p_value(|is_b| {
             let [a, b] = self.percentiles(&merged, is_b, p);
             let difference = minus(b, a);
             if difference == 0.0 {

@@ -332,7 +332,6 @@ impl<'a> Grid<'a> {
             unit: statistic.unit(),
             x: vocabulary::full_name(statistic),
             limits: self.summary.limits(statistic),
-            base: None,
             rows,
         };
         let mut caption = String::from("Lines show the 95% CI. The larger dot is the best point.");

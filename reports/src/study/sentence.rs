@@ -127,16 +127,14 @@ fn warnings(summary: &StudySummary<'_>) -> Vec<String> {
 
 /// Names the first point with an unfinished report and counts the others.
 fn unfinished(summary: &StudySummary<'_>) -> Option<String> {
-    let mut points = summary.study.points.iter().filter(|p| !p.report.unfinished.is_empty());
-    let first = points.next()?;
-    let settings =
-        summary.keys.iter().zip(&first.values).map(|(key, value)| format!("{key} {value}"));
-    let settings: Vec<String> = settings.collect();
+    let all = summary.study.points.iter().enumerate();
+    let mut points = all.filter(|(_, point)| !point.report.unfinished.is_empty());
+    let (index, first) = points.next()?;
     let others = match points.count() {
         0 => String::new(),
         n => format!(" (also at {})", plural(n, "other point")),
     };
-    Some(format!("{}: {}{others}", settings.join(", "), first.report.unfinished.join("; ")))
+    Some(format!("{}: {}{others}", summary.settings(index), first.report.unfinished.join("; ")))
 }
 
 /// Describes where the thresholds pass: by value for a single key, otherwise as a count of points.

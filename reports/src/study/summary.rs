@@ -155,8 +155,7 @@ impl<'a> StudySummary<'a> {
         let found = &self.results[first][statistic];
         let mut text = words::value(found.value, unit);
         if !self.keys.is_empty() {
-            text.push_str(" at ");
-            text.push_str(&self.settings(first));
+            text += &format!(" at {}", self.settings(first));
         }
         if best.points.len() > 1 {
             let _ = write!(text, " (tied with {} more)", best.points.len() - 1);

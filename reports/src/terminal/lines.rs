@@ -55,11 +55,15 @@ const UNITS: [&str; 17] = [
 
 /// Splits text into words. A number and its unit count as one word.
 pub(crate) fn words(text: &str) -> Vec<String> {
+    words_with(text, |word| UNITS.contains(&word.trim_end_matches([',', '.', ';', ')'])))
+}
+
+/// Splits text at spaces, except between a number and a word for which `is_unit` holds.
+pub(crate) fn words_with(text: &str, is_unit: impl Fn(&str) -> bool) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
     for word in text.split(' ').filter(|word| !word.is_empty()) {
-        let unit = UNITS.contains(&word.trim_end_matches([',', '.', ';', ')']));
         match words.last_mut() {
-            Some(last) if unit && last.ends_with(|c: char| c.is_ascii_digit()) => {
+            Some(last) if is_unit(word) && last.ends_with(|c: char| c.is_ascii_digit()) => {
                 last.push(' ');
                 last.push_str(word);
             }

@@ -137,7 +137,7 @@ fn table(mut rows: Vec<[String; 4]>) -> Vec<String> {
 /// Formats rows with columns two spaces apart.
 pub(super) fn columns<const N: usize>(rows: Vec<[String; N]>) -> Vec<String> {
     let rows = rows.into_iter().map(|row| row.map(Cell::from).to_vec());
-    let text = Table::new(&[""; N], rows).plain_text(usize::MAX);
+    let text = Table::new(&[""; N], rows).text(usize::MAX, false);
     // A `Table` is indented by two spaces.
     text.lines().map(|line| line[2..].to_owned()).collect()
 }

@@ -3,7 +3,8 @@
 use std::{fs, path::Path};
 
 use wavetank::{
-    Scenario,
+    Plan, Scenario, Slot,
+    operator::slot_of,
     scenarios::{
         default_text,
         files::{MAX_FILE_BYTES, read_text_from},
@@ -131,6 +132,13 @@ pub fn note_lan_latency(preset: &str, latency: Option<&str>, screen: &Screen) {
             "using LAN latency (0.5ms); set the latency between datacenters with `--latency 40ms`",
         );
     }
+}
+
+/// Checks that `name` is a node. A node that restarts with a new name gets `-life` and a number
+/// appended to its original name.
+pub fn check_node(plan: &Plan, name: &str) -> Result<Slot, Failure> {
+    let first = name.rsplit_once("-life").map_or(name, |(first, _)| first);
+    slot_of(plan, name).or_else(|why| slot_of(plan, first).or(Err(why))).map_err(Failure::Usage)
 }
 
 /// Returns the default number of nodes for a preset.

@@ -42,7 +42,7 @@ fn main() -> ExitCode {
     let cli = args::Cli::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
     let screen = screen::Screen::new(&cli.common);
     match commands::perform(cli.command, &screen) {
-        Ok(exit) => exit.code(),
+        Ok(exit) => ExitCode::from(exit as u8),
         Err(failure) => {
             screen.failure(&failure);
             exit::failure_code(&failure)

@@ -139,6 +139,25 @@ impl Screen {
         }
     }
 
+    /// Reports the files in `out` and returns that directory, unless writing them failed.
+    pub fn note_results<'a>(
+        &self,
+        out: Option<&'a Path>,
+        written: Option<&Result<WrittenFiles, Failure>>,
+        result_names_them: bool,
+    ) -> Option<&'a Path> {
+        self.note_written_files(written?.as_ref().ok()?, result_names_them);
+        out
+    }
+
+    /// Reports how many finished runs in `out` are reused, if any.
+    pub fn note_resuming(&self, runs: usize, out: &Path) {
+        if runs > 0 {
+            let runs = plural(runs, "finished run");
+            self.note(&format!("resuming: found {runs} in {}", out.display()));
+        }
+    }
+
     /// Prints a scenario's errors and warnings, if any.
     pub fn problems(&self, problems: &Problems) {
         if !problems.is_empty() {

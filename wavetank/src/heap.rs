@@ -11,6 +11,10 @@ use std::{
     cell::Cell,
 };
 
+use wavetank_sim_core::cluster::MemoryLimit;
+
+use crate::BASE_MEMORY;
+
 /// A wrapper around the system allocator that counts bytes per thread. Install it to enable memory
 /// limits ([`Options::memory`](crate::Options)):
 ///
@@ -63,4 +67,11 @@ unsafe impl GlobalAlloc for Counting {
 /// not the global allocator.
 pub fn held() -> i64 {
     HELD.get()
+}
+
+/// Returns the heap limit for a run that may use `memory` bytes in total, on a thread that already
+/// holds `before` bytes. Zero means no limit.
+pub fn limit(memory: u64, before: i64) -> Option<MemoryLimit> {
+    let for_heap = i64::try_from(memory - BASE_MEMORY.min(memory / 2)).unwrap_or(i64::MAX);
+    (memory > 0).then(|| MemoryLimit { in_use: held, max: before.saturating_add(for_heap) })
 }

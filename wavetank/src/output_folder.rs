@@ -107,7 +107,7 @@ impl OutputFolder {
     /// Writes one file atomically.
     pub fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let target = make_path(&self.path, name);
-        let written = target.and_then(|target| write_atomically(&target, content));
+        let written = target.and_then(|target| write_file(&target, content, true));
         written.map_err(|error| Error::write_error(&self.path.join(name), &error))
     }
 
@@ -236,9 +236,9 @@ impl Drop for StagedResults<'_> {
 ///
 /// # Errors
 ///
-/// Returns any I/O error.
-pub fn write_atomically(path: &Path, content: &[u8]) -> io::Result<()> {
-    write_file(path, content, true)
+/// Returns [`Error::Runtime`] for any I/O error.
+pub fn write_atomically(path: &Path, content: &[u8]) -> Result<(), Error> {
+    write_file(path, content, true).map_err(|error| Error::write_error(path, &error))
 }
 
 /// Writes a file atomically. If `synced` is true, also syncs it to disk.

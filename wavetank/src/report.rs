@@ -68,7 +68,7 @@ impl Scenario {
         let seeds = (0..u64::from(plan.seeds)).map(|nth| plan.seed.wrapping_add(nth));
         let jobs: Vec<Job<'_>> = seeds.map(|seed| Job::new(plan, &checked.hash, seed)).collect();
         let result = |ran: FinishedRun| Ok(RunWithCurves::from(ran.outcome));
-        let runs = run_or_load(&jobs, options, store, None, &mut Vec::new(), result)?;
+        let runs = run_or_load(&jobs, options, store, &|_, _| false, &mut Vec::new(), result)?;
         Ok(self.report_of(&checked, runs.into_iter().filter_map(|(_, run)| run).collect()))
     }
 
@@ -212,9 +212,7 @@ impl ScenarioReport {
         out.push_str(&self.file);
         out
     }
-}
 
-impl ScenarioReport {
     /// Fails every threshold whose verdict has low confidence, as `--strict` does.
     pub fn make_strict(&mut self) {
         self.inner.make_strict();

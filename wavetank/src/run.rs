@@ -12,13 +12,12 @@ use std::{
 use wavetank_protocol::{Nanos, Time};
 use wavetank_reports::units;
 use wavetank_sim_core::{
-    cluster::{MemoryLimit, Simulation},
-    metrics::Counts,
+    cluster::Simulation,
     outcome::{Outcome, Unit},
     plan::Plan,
 };
 
-use crate::{BASE_MEMORY, heap};
+use crate::heap;
 
 /// Number of steps in which a run reports its progress and checks whether it should stop.
 const PROGRESS_STEPS: u64 = 200;
@@ -79,10 +78,10 @@ impl FinishedRun {
     }
 }
 
-/// Decides whether to abort a run, given its job index, counters and effects so far
+/// Decides whether to abort a run, given its job index and its effects so far
 /// ([`Outcome::effects`]). It must depend only on these arguments, so that aborts are
 /// deterministic.
-pub(crate) type AbortCheck<'a> = dyn Fn(usize, &Counts, u64) -> bool + Sync + 'a;
+pub(crate) type AbortCheck<'a> = dyn Fn(usize, u64) -> bool + Sync + 'a;
 
 /// A job's index and result, which is `None` if the run was aborted. Canceled jobs have no entry.
 pub(crate) type JobResult<T> = (usize, Option<T>);
@@ -137,7 +136,7 @@ pub(crate) fn run_batch<T: Send>(
             }
             let mut aborted = false;
             let should_continue = |sim: &Simulation<'_>, span: Nanos| {
-                aborted = should_abort(i, sim.lan().counts(), sim.lan().effects());
+                aborted = should_abort(i, sim.lan().effects());
                 simulated.fetch_add(span, Ordering::Relaxed);
                 report_progress();
                 !aborted && !stopped()
@@ -185,10 +184,8 @@ fn run_one(
 ) -> Option<FinishedRun> {
     let before = heap::held();
     let mut sim = Simulation::new(plan, seed);
-    if memory > 0 {
-        let for_heap = memory - BASE_MEMORY.min(memory / 2);
-        let most = before.saturating_add(i64::try_from(for_heap).unwrap_or(i64::MAX));
-        sim.lan_mut().limit_memory(MemoryLimit { in_use: heap::held, max: most });
+    if let Some(limit) = heap::limit(memory, before) {
+        sim.lan_mut().limit_memory(limit);
     }
     let mut memory_limit_message = None;
     let mut last = 0;

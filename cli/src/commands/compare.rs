@@ -183,10 +183,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     // if writing failed.
     let written =
         output.as_ref().map(|it| folder::write(it, &comparison, &sides, &reports, args.png));
-    if let Some(Ok(written)) = &written {
-        screen.note_written_files(written, args.format == Format::Text);
-    }
-    let out = args.out.as_deref().filter(|_| matches!(written, Some(Ok(_))));
+    let out =
+        screen.note_results(args.out.as_deref(), written.as_ref(), args.format == Format::Text);
     let render_options = screen.render_options(args.full, out);
     match args.format {
         Format::Text => screen.print(&comparison.text(&render_options)),

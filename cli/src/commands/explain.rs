@@ -6,7 +6,6 @@ use clap::ValueEnum;
 use wavetank::{
     Scenario,
     explain::{self, Breakdown, Problem},
-    operator::slot_of,
     protocol::Nanos,
     reports::{explanation, units::plural},
     scenarios::{CheckedScenario, nearest},
@@ -16,7 +15,7 @@ use crate::{
     args,
     describe::duration,
     exit::{Exit, Failure},
-    interrupt, progress,
+    interrupt, lookup, progress,
     resources::Resources,
     screen::Screen,
     source::Source,
@@ -93,12 +92,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let is_lock =
         |name: &&String| args.node.is_none() && locks.clone().any(|lock| lock.name == **name);
     for name in args.node.iter().chain(args.about.iter().filter(|name| !is_lock(name))) {
-        let node = name.rsplit(" on ").next().unwrap_or(name);
-        let first = node.rsplit_once("-life").map_or(node, |(first, _)| first);
-        let plan = &checked.plan;
-        slot_of(plan, node)
-            .or_else(|why| slot_of(plan, first).or(Err(why)))
-            .map_err(Failure::Usage)?;
+        lookup::check_node(&checked.plan, name.rsplit(" on ").next().unwrap_or(name))?;
     }
     if args.node.is_some() {
         scenario = scenario.seed(checked.plan.seed);

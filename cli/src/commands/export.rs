@@ -103,15 +103,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let plan = &checked.plan;
     let group = match &args.group {
         None => &plan.cluster.groups[0],
-        Some(name) => {
-            let found = plan.cluster.groups.iter().find(|g| g.name == *name);
-            found.ok_or_else(|| {
-                let names: Vec<&str> =
-                    plan.cluster.groups.iter().map(|g| g.name.as_str()).collect();
-                let names = names.join(", ");
-                Failure::Usage(format!("unknown group `{name}`; available groups: {names}"))
-            })?
-        }
+        Some(name) => plan.cluster.groups.iter().find(|g| g.name == *name).ok_or_else(|| {
+            let names: Vec<&str> = plan.cluster.groups.iter().map(|g| g.name.as_str()).collect();
+            let names = names.join(", ");
+            Failure::Usage(format!("unknown group `{name}`; available groups: {names}"))
+        })?,
     };
     let config = &plan.cluster.configs[usize::from(group.config)];
     let of_file = imported.as_ref().map(|file| (file.product, file.pool));

@@ -6,7 +6,7 @@ use std::{
 };
 
 use wavetank::{
-    Error, Options, Scenario,
+    Options, Scenario,
     fuzz::{self, FuzzProgress, FuzzRequest, FuzzResult},
     output_folder::{contains, write_atomically},
     reports::{
@@ -125,9 +125,6 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     drop(bar);
     let result = result?;
 
-    let write = |path: &Path, text: &str| {
-        write_atomically(path, text.as_bytes()).map_err(|error| Error::write_error(path, &error))
-    };
     let scenario =
         result.failure.as_ref().map(|failure| format!("{MARKER}\n{}", failure.scenario.text()));
     let junit = junit(name, &result, scenario.as_deref().unwrap_or_default());
@@ -136,8 +133,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         args.junit.as_ref().map(|path| (path, &junit)),
     ];
     // The result is printed even if a file cannot be written.
-    let written: Result<(), Error> =
-        files.into_iter().flatten().try_for_each(|(path, text)| write(path, text));
+    let mut files = files.into_iter().flatten();
+    let written = files.try_for_each(|(path, text)| write_atomically(path, text.as_bytes()));
     screen.print(&match args.format {
         Format::Text => text(name, checked.plan.seed, &result, &out, screen),
         Format::Junit => junit.clone(),

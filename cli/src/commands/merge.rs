@@ -50,6 +50,6 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     let folder = merged.write(&args.out)?;
     let study = merged.sweep.study(merged.sweep_runs.runs);
-    show_results(&study, args.print_options, Some((&folder, &args.out)), args.png, screen)?;
+    show_results(&study, args.print_options, Some(&folder), args.png, screen)?;
     Ok(exit_status(&study, args.strict, screen))
 }

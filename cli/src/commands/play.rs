@@ -81,7 +81,7 @@ fn write(path: &Path, page: &str) -> Result<(), Failure> {
     if !ours {
         return folder::write_new(path, page.as_bytes());
     }
-    write_atomically(path, page.as_bytes()).map_err(|error| Failure::write_error(path, &error))
+    write_atomically(path, page.as_bytes())
 }
 
 /// Opens a file in its default application. Returns false if there is no display or no opener.

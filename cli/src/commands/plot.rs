@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use wavetank::{
-    Error, Scenario,
+    Scenario,
     output_folder::{PNG_SCALE, contains, write_atomically},
     reports::{
         Report,
@@ -161,17 +161,15 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         },
     };
     let Drawing { plot, summary, csv: data } = drawing;
-    let write = |path: &Path, content: &[u8]| {
-        write_atomically(path, content).map_err(|error| Error::write_error(path, &error))
-    };
     let mut text = summary.map_or_else(
         || format!("{}\n", plot.title),
         |table| table.text(screen.width, screen.color),
     );
-    write(out, &if is_png { plots::png(&plot, PNG_SCALE) } else { plot.svg.into_bytes() })?;
+    let image = if is_png { plots::png(&plot, PNG_SCALE) } else { plot.svg.into_bytes() };
+    write_atomically(out, &image)?;
     text += &format!("\nPlot: {}\n", out.display());
     if let Some(data) = data {
-        write(&csv, data.as_bytes())?;
+        write_atomically(&csv, data.as_bytes())?;
         text += &format!("Data: {}\n", csv.display());
     }
     screen.print(&text)?;

@@ -125,11 +125,9 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         }
     }
     // The report is printed even if writing the results directory failed.
-    let out = args.out.as_deref().filter(|_| matches!(written, Some(Ok(_))));
+    let out =
+        screen.note_results(args.out.as_deref(), written.as_ref(), args.format == Format::Text);
     let options = render_options(args, name, &scenario, &checked, out, screen);
-    if let Some(Ok(written)) = &written {
-        screen.note_written_files(written, args.format == Format::Text);
-    }
     screen.report(args.format, &report.render(args.format, &options))?;
     written.transpose()?;
     match (interrupted, report.passed()) {
@@ -222,14 +220,7 @@ fn claim(
         let out = out.display();
         screen.note(&format!("replacing the results for `{old}` in {out}"));
     }
-    let kept = store.count_in(Store::folder_of(&checked.hash));
-    if kept > 0 {
-        screen.note(&format!(
-            "resuming: found {} in {}",
-            plural(kept, "finished run"),
-            out.display()
-        ));
-    }
+    screen.note_resuming(store.count_in(Store::folder_of(&checked.hash)), out);
     Ok((output, store))
 }
 

@@ -9,14 +9,14 @@ use std::{
 
 use indicatif::ProgressBar;
 use wavetank::{
-    BASE_MEMORY, Format, RenderOptions, Scenario, heap,
+    Format, RenderOptions, Scenario, heap,
     output_folder::OutputFolder,
     reports::units::{brief, plural},
     scenarios::{
         files::{MAX_FILE_BYTES, read_text},
         idle_text,
     },
-    sim_core::{cluster::MemoryLimit, outcome::Unit, sanitize::sanitize_plain},
+    sim_core::{outcome::Unit, sanitize::sanitize_plain},
 };
 use wavetank_serve::{IpNet, Key, Notice, Options, Server, Status, check_supported, parse_keys};
 
@@ -127,9 +127,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         wait: args.wait,
     };
     let mut server = Server::bind(plan, options).map_err(failure)?;
-    if memory > 0 {
-        let max = i64::try_from(memory - BASE_MEMORY.min(memory / 2)).unwrap_or(i64::MAX);
-        server.limit_memory(MemoryLimit { in_use: heap::held, max });
+    if let Some(limit) = heap::limit(memory, 0) {
+        server.limit_memory(limit);
     }
     let output =
         args.out.as_deref().map(|out| OutputFolder::claim(out, folder::RUN_FOLDER)).transpose()?;
@@ -168,10 +167,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let report = scenario.report_of(&checked, vec![outcome.into()]);
 
     let written = output.map(|output| folder::write(&output, &report, &checked.resolved(), false));
-    if let Some(Ok(written)) = &written {
-        screen.note_written_files(written, args.format == Format::Text);
-    }
-    let out = args.out.as_deref().filter(|_| matches!(written, Some(Ok(_))));
+    let out =
+        screen.note_results(args.out.as_deref(), written.as_ref(), args.format == Format::Text);
     let lines = scenario.threshold_lines(&checked.thresholds);
     let file = args.scenario.clone().filter(|name| std::path::Path::new(name).is_file());
     let options = RenderOptions { file, lines, ..screen.render_options(args.full, out) };

@@ -9,7 +9,6 @@ use std::{
 };
 
 use wavetank::{
-    operator::slot_of,
     protocol::{Nanos, Time},
     sim_core::cluster::Simulation,
     trace::{Filter, LineKind, TraceWriter},
@@ -19,6 +18,7 @@ use crate::{
     args,
     describe::duration,
     exit::{Exit, Failure},
+    lookup,
     screen::Screen,
     source::Source,
 };
@@ -71,12 +71,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         ));
     }
     for name in args.node.iter().chain(&args.about) {
-        // A node that restarts with a new name gets `-life` and a number appended to its original
-        // name.
-        let first = name.rsplit_once("-life").map_or(name.as_str(), |(first, _)| first);
-        slot_of(plan, name)
-            .or_else(|why| slot_of(plan, first).or(Err(why)))
-            .map_err(Failure::Usage)?;
+        lookup::check_node(plan, name)?;
     }
     if args.from.is_some_and(|from| from > plan.duration.min(args.to.unwrap_or(Nanos::MAX))) {
         let end = duration(plan.duration);

@@ -58,7 +58,7 @@ const DUPLICATE: Kind = Kind {
     remedies: &["peer_timeout*4", "push_pull_interval/6"],
     find: duplicates,
     routine: |_| None,
-    explain: |run, problem, steps| duplicate(run, problem, steps).unwrap_or_else(Blame::unknown),
+    explain: duplicate,
 };
 
 const MISSED_SILENCE: Kind = Kind {
@@ -67,9 +67,7 @@ const MISSED_SILENCE: Kind = Kind {
     thresholds: &[Topic::SilenceDelivery, Topic::LateSilences, Topic::MissedSilences],
     remedies: &["push_pull_interval/6"],
     find: Kind::incidents,
-    explain: |run, problem, steps| {
-        SILENCE.explain(run, problem, steps).unwrap_or_else(Blame::unknown)
-    },
+    explain: |run, problem, steps| SILENCE.explain(run, problem, steps),
     ..DUPLICATE
 };
 
@@ -80,7 +78,7 @@ pub(super) const KINDS: &[Kind] = &[
         thresholds: &[Topic::MissedNotifications, Topic::NotificationTime],
         remedies: &[],
         find: Kind::incidents,
-        explain: |run, problem, steps| lost(run, problem, steps).unwrap_or_else(Blame::unknown),
+        explain: lost,
         ..DUPLICATE
     },
     Kind {
@@ -89,7 +87,7 @@ pub(super) const KINDS: &[Kind] = &[
         thresholds: &[Topic::IgnoredSilences],
         remedies: &["push_pull_interval/12", "group_wait*4"],
         find: Kind::incidents,
-        explain: |run, problem, steps| ignored(run, problem, steps).unwrap_or_else(Blame::unknown),
+        explain: ignored,
         ..DUPLICATE
     },
     DUPLICATE,

@@ -3,7 +3,6 @@
 use wavetank_protocol::time::MINUTE;
 use wavetank_reports::report::Run;
 use wavetank_sim_core::{
-    expectation::Deadline,
     metrics::{self, Topic},
     threshold::Aggregate,
 };
@@ -60,7 +59,7 @@ const LOST: Kind = Kind {
     remedies: &["suspicion_mult*4"],
     find: Kind::incidents,
     routine: |_| None,
-    explain: |run, problem, steps| lost(run, problem, steps).unwrap_or_else(Blame::unknown),
+    explain: lost,
 };
 
 const MISSED: Kind = Kind {
@@ -68,9 +67,7 @@ const MISSED: Kind = Kind {
     name: "missed container",
     thresholds: &[Topic::MissedContainers, Topic::NewContainers],
     remedies: &["bulk_sync_interval/3", "retransmit_mult*2"],
-    explain: |run, problem, steps| {
-        ENDPOINT.explain(run, problem, steps).unwrap_or_else(Blame::unknown)
-    },
+    explain: |run, problem, steps| ENDPOINT.explain(run, problem, steps),
     ..LOST
 };
 
@@ -81,7 +78,7 @@ const STALE: Kind = Kind {
     statistic: (Some(&metrics::ENDPOINTS_STALE_TIME), Aggregate::Mean),
     find: |kind, run| stale_endpoints(kind, run, false),
     routine: |plan| Some(store::due(plan)),
-    explain: |run, problem, steps| stale(run, problem, steps).unwrap_or_else(Blame::unknown),
+    explain: stale,
     ..MISSED
 };
 
@@ -93,10 +90,7 @@ pub(super) const KINDS: &[Kind] = &[
         name: "orphaned endpoint",
         remedies: &[],
         find: |kind, run| stale_endpoints(kind, run, true),
-        routine: |plan| {
-            let due = |config| Deadline::detection(config, plan.cluster.slots()).due;
-            plan.cluster.configs.iter().map(due).max()
-        },
+        routine: |plan| Some(gossip::due(plan)),
         ..STALE
     },
     Kind {
@@ -175,7 +169,7 @@ fn stale(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     if run.lines::<Stopped>(0..=since).rfind(|line| line.node() == name).is_some_and(|line| {
         line.time == since || run.name(host, since) != name || run.stopped(host, since).is_some()
     }) {
-        return Some(gossip::detection(run, &question, steps));
+        return gossip::detection(run, &question, steps);
     }
     let own = changes(run, problem, false).rfind(|line| line.slot == host && line.time <= since);
     let Some(own) = own else {

@@ -5,11 +5,9 @@
 use std::ops::RangeInclusive;
 
 use wavetank_protocol::{Nanos, config::RejectReason};
-use wavetank_reports::units::brief;
 use wavetank_sim_core::{
     Slot,
     net::DropReason,
-    outcome::Unit,
     plan::{Action, Direction, Entry, PathFault, SerfAction, Transport},
     watch::NodeFault,
 };
@@ -23,6 +21,8 @@ use crate::trace::{
     Body, Conflict, Destination, FaultEnded, FaultStarted, Line, LineKind, Misaddressed, Name,
     Script, ScriptStep, Started, Stopped, To,
 };
+
+pub(super) use wavetank_reports::units::time;
 
 causes! {
     UNCLEAR "unclear" "The evidence does not single out a cause." []
@@ -42,11 +42,6 @@ causes! {
     OLD_ADDRESS "old address" "Packets went to an address that the node no longer had." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same", "dead_node_reclaim_time=1s"]
     REUSED_NAME "reused name" "Two processes, or two addresses, claimed the same node name." ["timeline.{event}.restart.name=new", "timeline.{event}.rolling-restart.name=new", "dead_node_reclaim_time=1s", "timeline.{event}=null"]
     REUSED_ADDRESS "reused address" "Another process received the traffic for a node's address." ["timeline.{event}=null"]
-}
-
-/// Formats a duration for a sentence.
-pub(super) fn time(ns: Nanos) -> String {
-    brief(ns as f64, Unit::Nanoseconds)
 }
 
 /// A cause with the evidence for it.

@@ -12,7 +12,7 @@ use wavetank_reports::report::Run;
 use wavetank_sim_core::{
     expectation::Deadline,
     metrics::{self, Topic},
-    plan::{Action, SerfAction, Start},
+    plan::{Action, Plan, SerfAction, Start},
     threshold::Aggregate,
 };
 
@@ -52,9 +52,7 @@ const FALSE_POSITIVE: Kind = Kind {
     remedies: &["suspicion_mult*2", "suspicion_mult*4", "indirect_checks*2"],
     find: Kind::incidents,
     routine: |_| None,
-    explain: |run, problem, steps| {
-        declared_dead(run, problem, steps).unwrap_or_else(Blame::unknown)
-    },
+    explain: declared_dead,
 };
 
 const SPLIT: Kind = Kind {
@@ -65,15 +63,11 @@ const SPLIT: Kind = Kind {
     remedies: &[],
     find: |kind, run| splits(kind, run, true),
     routine: |_| None,
-    explain: |run, problem, steps| split(run, problem, steps).unwrap_or_else(Blame::unknown),
+    explain: split,
 };
 
 /// The question why a node has its view of another.
-pub(super) const VIEW: Kind = Kind {
-    name: "member state",
-    explain: |run, problem, steps| view(run, problem, steps).unwrap_or_else(Blame::unknown),
-    ..FALSE_POSITIVE
-};
+pub(super) const VIEW: Kind = Kind { name: "member state", explain: view, ..FALSE_POSITIVE };
 
 pub(super) const KINDS: &[Kind] = &[
     Kind {
@@ -81,7 +75,7 @@ pub(super) const KINDS: &[Kind] = &[
         name: "foreign member",
         thresholds: &[Topic::MergedClusters],
         remedies: &[],
-        explain: |run, problem, steps| foreign(run, problem, steps).unwrap_or_else(Blame::unknown),
+        explain: foreign,
         ..FALSE_POSITIVE
     },
     SPLIT,
@@ -90,10 +84,7 @@ pub(super) const KINDS: &[Kind] = &[
         name: "name conflict",
         thresholds: &[Topic::NameConflicts, Topic::Convergence],
         remedies: &[],
-        explain: |run, problem, _| {
-            run.identity_fault(&problem.subject, problem.from_ns..=run.end)
-                .unwrap_or_else(Blame::unknown)
-        },
+        explain: |run, problem, _| run.identity_fault(&problem.subject, problem.from_ns..=run.end),
         ..FALSE_POSITIVE
     },
     FALSE_POSITIVE,
@@ -114,9 +105,7 @@ pub(super) const KINDS: &[Kind] = &[
         name: "failed leave",
         thresholds: &[Topic::MissedLeaves],
         remedies: &["leave_propagate_delay*3", "retransmit_mult*2"],
-        explain: |run, problem, steps| {
-            failed_leave(run, problem, steps).unwrap_or_else(Blame::unknown)
-        },
+        explain: failed_leave,
         ..FALSE_POSITIVE
     },
     Kind {
@@ -132,13 +121,16 @@ pub(super) const KINDS: &[Kind] = &[
         statistic: (None, Aggregate::Mean),
         remedies: &[],
         find: Kind::delays,
-        routine: |plan| {
-            let due = |config| Deadline::detection(config, plan.cluster.slots()).due;
-            plan.cluster.configs.iter().map(due).max()
-        },
+        routine: |plan| Some(due(plan)),
         explain: detection,
     },
 ];
+
+/// Returns the time by which every node should have detected a failure.
+pub(super) fn due(plan: &Plan) -> Nanos {
+    let due = |config| Deadline::detection(config, plan.cluster.slots()).due;
+    plan.cluster.configs.iter().map(due).max().unwrap_or(0)
+}
 
 /// Lists the partitions that never healed, or those that did. Each gets the pair of nodes that stayed
 /// apart the longest.
@@ -502,48 +494,48 @@ fn split(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
 }
 
 /// Explains why a node did not yet know that a member had stopped.
-pub(super) fn detection(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Blame {
-    let mut explain = || {
-        let (name, until) = (problem.subject.as_str(), problem.until_ns.unwrap_or(run.end));
-        let stopped =
-            run.lines::<Stopped>(0..=problem.from_ns).rfind(|line| line.node() == name)?;
-        steps.extend(run.stop(stopped).steps);
-        let deaths = || run.about::<State>(name, stopped.time..=until).filter(is_dead);
-        let observer = problem.observers.first().and_then(|name| run.slot(name));
-        let observer = observer.or_else(|| Some(deaths().next_back()?.slot))?;
-        let config = run.config(observer, until);
-        let (mult, interval) = (config.suspicion_mult, time(config.probe_interval));
-        let sentence = format!(
-            "Nodes probe once per `probe_interval` of {interval}, and then wait for the suspicion timeout (`suspicion_mult: {mult}`)"
-        );
-        let suspicion = Blame::new(SUSPICION, sentence);
-        let suspect =
-            run.about::<State>(name, stopped.time..=until).find(|l| l.new == MemberStatus::Suspect);
-        if let Some(state) = deaths().next().or(suspect) {
-            failed_probes(run, state, steps);
-        }
-        let Some(first) = deaths().next() else { return Some(suspicion) };
-        let origin = expiry(run, first, steps)?.slot;
-        let learned = deaths().find(|line| line.slot == observer);
-        steps.extend(learned.map(|line| line.step(format!("Marks {name} dead"))));
-        let end = learned.map_or(until, |line| line.time);
-        if end - first.time <= first.time - stopped.time {
-            return Some(run.node_fault(observer, stopped.time..=end).unwrap_or(suspicion));
-        }
-        let subject = run.subject(name)?;
-        let is_copy = |gossip: &Gossip| matches!(*gossip, Gossip::Member(MessageKind::Dead, about, _) if about == subject);
-        let mult = (config.retransmit_mult, "retransmit_mult");
-        let journey = Journey {
-            noun: "the dead message",
-            origin,
-            receiver: observer,
-            period: first.time..=end,
-            is_copy: Some(&is_copy),
-            mult,
-        };
-        Some(journey.obstacle(run, true).unwrap_or_else(|| journey.retransmit_limit(run)))
+pub(super) fn detection(
+    run: &Recording<'_>,
+    problem: &Problem,
+    steps: &mut Vec<Step>,
+) -> Option<Blame> {
+    let (name, until) = (problem.subject.as_str(), problem.until_ns.unwrap_or(run.end));
+    let stopped = run.lines::<Stopped>(0..=problem.from_ns).rfind(|line| line.node() == name)?;
+    steps.extend(run.stop(stopped).steps);
+    let deaths = || run.about::<State>(name, stopped.time..=until).filter(is_dead);
+    let observer = problem.observers.first().and_then(|name| run.slot(name));
+    let observer = observer.or_else(|| Some(deaths().next_back()?.slot))?;
+    let config = run.config(observer, until);
+    let (mult, interval) = (config.suspicion_mult, time(config.probe_interval));
+    let sentence = format!(
+        "Nodes probe once per `probe_interval` of {interval}, and then wait for the suspicion timeout (`suspicion_mult: {mult}`)"
+    );
+    let suspicion = Blame::new(SUSPICION, sentence);
+    let suspect =
+        run.about::<State>(name, stopped.time..=until).find(|l| l.new == MemberStatus::Suspect);
+    if let Some(state) = deaths().next().or(suspect) {
+        failed_probes(run, state, steps);
+    }
+    let Some(first) = deaths().next() else { return Some(suspicion) };
+    let origin = expiry(run, first, steps)?.slot;
+    let learned = deaths().find(|line| line.slot == observer);
+    steps.extend(learned.map(|line| line.step(format!("Marks {name} dead"))));
+    let end = learned.map_or(until, |line| line.time);
+    if end - first.time <= first.time - stopped.time {
+        return Some(run.node_fault(observer, stopped.time..=end).unwrap_or(suspicion));
+    }
+    let subject = run.subject(name)?;
+    let is_copy = |gossip: &Gossip| matches!(*gossip, Gossip::Member(MessageKind::Dead, about, _) if about == subject);
+    let mult = (config.retransmit_mult, "retransmit_mult");
+    let journey = Journey {
+        noun: "the dead message",
+        origin,
+        receiver: observer,
+        period: first.time..=end,
+        is_copy: Some(&is_copy),
+        mult,
     };
-    explain().unwrap_or_else(Blame::unknown)
+    Some(journey.obstacle(run, true).unwrap_or_else(|| journey.retransmit_limit(run)))
 }
 
 /// Explains why a node recorded a graceful leave as a failure.
@@ -613,7 +605,9 @@ fn view(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
     let (dead, word) = (states().rfind(is_dead), state.word());
     let changed = latest.map(|line| line.step(format!("Marks {name} {word}")));
     let mut blame = match (run.stopped(slot, at), state, dead) {
-        (Some(_), MemberStatus::Alive | MemberStatus::Suspect, _) => detection(run, problem, steps),
+        (Some(_), MemberStatus::Alive | MemberStatus::Suspect, _) => {
+            detection(run, problem, steps).unwrap_or_else(Blame::unknown)
+        }
         (Some(stopped), ..) => {
             detection(run, problem, steps);
             run.stop(stopped)
@@ -629,6 +623,7 @@ fn view(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
             let occurrence = script.map(|line| line.event.clone()).unwrap_or_default();
             let from_ns = started?.time.max(born.unwrap_or(0));
             spread::explain(run, &Problem { occurrence, from_ns, ..problem.clone() }, steps)
+                .unwrap_or_else(Blame::unknown)
         }
     };
     steps.extend(changed);

@@ -34,7 +34,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         problems
     },
     routine: |_| None,
-    explain: |run, problem, steps| unconverged(run, problem, steps).unwrap_or_else(Blame::unknown),
+    explain: unconverged,
 }];
 
 /// Returns why a join reached no node, given its `joined` line.

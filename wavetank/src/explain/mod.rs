@@ -111,8 +111,8 @@ struct Kind {
     find: fn(&Kind, &Run) -> Vec<Problem>,
     /// Returns the length up to which a problem is only a routine delay, if it can be one.
     routine: fn(&Plan) -> Option<Nanos>,
-    /// Adds the chain of events to `steps` and returns the cause.
-    explain: fn(&Recording<'_>, &Problem, &mut Vec<Step>) -> Blame,
+    /// Adds the chain of events to `steps` and returns the cause, if the evidence shows one.
+    explain: fn(&Recording<'_>, &Problem, &mut Vec<Step>) -> Option<Blame>,
 }
 
 impl Kind {
@@ -240,7 +240,7 @@ pub fn view(seed: u64, node: &str, about: &str, at_ns: Nanos) -> Problem {
 pub fn explain(scenario: &CheckedScenario, problem: &Problem) -> Explanation {
     let recording = Recording::new(&scenario.plan, &[problem]);
     let (kind, mut chain) = (Kind::of(problem), Vec::new());
-    let blame = (kind.explain)(&recording, problem, &mut chain);
+    let blame = (kind.explain)(&recording, problem, &mut chain).unwrap_or_else(Blame::unknown);
     let candidates = remedies::candidates(scenario, kind, problem, &blame);
     // The cause's own events come first, so that a long chain loses other ones.
     chain.splice(0..0, blame.steps.iter().cloned());
@@ -271,16 +271,10 @@ pub fn breakdown(
     let mut kinds: Vec<Causes> = Vec::new();
     let mut runs: Vec<(u64, Vec<&Problem>)> = Vec::new();
     for problem in problems {
-        match kinds.iter_mut().find(|causes| causes.kind == problem.kind) {
+        let kind = problem.kind;
+        match kinds.iter_mut().find(|causes| causes.kind == kind) {
             Some(causes) => causes.problems += 1,
-            None => {
-                kinds.push(Causes {
-                    kind: problem.kind,
-                    problems: 1,
-                    explained: 0,
-                    causes: vec![],
-                });
-            }
+            None => kinds.push(Causes { kind, problems: 1, explained: 0, causes: vec![] }),
         }
         match runs.iter_mut().find(|run| run.0 == problem.seed) {
             Some(run) => run.1.push(problem),
@@ -302,7 +296,8 @@ pub fn breakdown(
         let sampled: Vec<&Problem> = sample.iter().map(|item| item.1).collect();
         let recording = Recording::new(&scenario.plan, &sampled);
         for (index, problem, fraction) in sample {
-            let cause = (Kind::of(problem).explain)(&recording, problem, &mut Vec::new()).finding();
+            let blame = (Kind::of(problem).explain)(&recording, problem, &mut Vec::new());
+            let cause = blame.unwrap_or_else(Blame::unknown).finding();
             let Causes { explained, causes, .. } = &mut kinds[index];
             *explained += 1;
             let is_same =

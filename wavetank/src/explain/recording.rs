@@ -18,17 +18,24 @@ use wavetank_protocol::{
 use wavetank_sim_core::{
     Slot,
     cluster::Simulation,
-    expectation::Deadline,
+    metrics::{self, Metric},
     net::{DropReason, Net},
     plan::{Entry, EntryIndex, Plan},
     watch::{AppStep, Detail, Event, EventContext, Record, SerfStep, StreamStage, Transit, Watch},
 };
 
 use super::{
-    Problem,
+    Kind, Problem, gossip,
     seen::{About, Lines, Seen},
 };
 use crate::trace::{Body, Converter, Filter, Line, LineType, Started, Tag};
+
+/// The problems whose explanations need the whole run, and every peer as a subject.
+const NOTIFICATIONS: [&Metric; 3] = [
+    &metrics::NOTIFICATIONS_DUPLICATES,
+    &metrics::NOTIFICATIONS_MISSED,
+    &metrics::NOTIFICATIONS_SILENCED,
+];
 
 /// The number of packets after which only those of the problems' own nodes are kept, up to as many
 /// again.
@@ -105,15 +112,14 @@ impl<'p> Recording<'p> {
     /// Replays the run of some problems with the same seed, until shortly after the last one.
     pub fn new(plan: &'p Plan, problems: &[&Problem]) -> Self {
         let (cluster, seed) = (&plan.cluster, problems.first().map_or(0, |problem| problem.seed));
-        let due = |config| Deadline::detection(config, cluster.slots()).due;
-        let margin = cluster.configs.iter().map(due).fold(MINUTE, Nanos::max);
+        let margin = gossip::due(plan).max(MINUTE);
         let from = problems.iter().map(|p| p.from_ns).min().unwrap_or(0).saturating_sub(margin);
         let until = |problem: &&Problem| problem.until_ns.unwrap_or(plan.duration);
         let end = problems.iter().map(until).max().unwrap_or(0).saturating_add(1);
         let mut subjects: Vec<_> =
             problems.iter().map(|p| node_of(&p.subject).to_owned()).collect();
         // A notification involves all peers, and the receiver and the log entries respond after it.
-        let is_notification = problems.iter().any(|p| p.metric.starts_with("notifications."));
+        let is_notification = problems.iter().any(|p| NOTIFICATIONS.contains(&Kind::of(p).metric));
         let end = if is_notification { plan.duration } else { end };
         subjects.extend(cluster.all_slots().filter(|_| is_notification).map(|s| cluster.name(s)));
         subjects.sort_unstable();

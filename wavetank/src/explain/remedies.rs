@@ -8,13 +8,27 @@ use wavetank_reports::{
     scorecard,
 };
 use wavetank_scenarios::{CheckedScenario, full_path, parse_duration, write_duration};
-use wavetank_sim_core::outcome::MetricKind;
+use wavetank_sim_core::{
+    metrics::{self, Metric},
+    outcome::MetricKind,
+};
 
 use super::{
     Explanation, Kind, Problem, Remedies, Remedy,
     evidence::{Blame, REUSED_NAME, WRONG_KEY, WRONG_LABEL},
 };
 use crate::{Error, Options, Scenario, compare};
+
+/// The times for a message to reach all nodes.
+const DELIVERY_TIMES: [&Metric; 7] = [
+    &metrics::DISSEMINATION_T100,
+    &metrics::EVENT_T100,
+    &metrics::QUERY_T100,
+    &metrics::BROADCAST_T100,
+    &metrics::SILENCES_T100,
+    &metrics::RING_T100,
+    &metrics::ENDPOINTS_T100,
+];
 
 /// The maximum number of changes that are tested, and that are shown.
 const TESTED: usize = 4;
@@ -148,8 +162,8 @@ pub fn test_remedies(
         };
         let change = scorecard::Change::new(statistic, [&reports[0], report]);
         // Removing the messages is no remedy for their delay.
-        let is_period =
-            statistic.metric.kind == MetricKind::Trend && !statistic.metric.name.contains(".t100");
+        let is_period = statistic.metric.kind == MetricKind::Trend
+            && !DELIVERY_TIMES.contains(&statistic.metric);
         let (verdict, missing) = match (compare(vec![statistic]).first(), change.values) {
             (Some(row), _) => (row.verdict, row.missing),
             // Nothing is left to measure, such as a period without a leader.

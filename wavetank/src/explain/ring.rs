@@ -59,7 +59,7 @@ const UNHEALTHY: Kind = Kind {
     remedies: &["heartbeat_timeout*4"],
     find: Kind::incidents,
     routine: |_| None,
-    explain: |run, problem, steps| unhealthy(run, problem, steps).unwrap_or_else(Blame::unknown),
+    explain: unhealthy,
 };
 
 const MISSED: Kind = Kind {
@@ -67,9 +67,7 @@ const MISSED: Kind = Kind {
     name: "missed ring change",
     thresholds: &[Topic::MissedRingUpdates, Topic::RingUpdates],
     remedies: &["push_pull_interval/3"],
-    explain: |run, problem, steps| {
-        CHANGE.explain(run, problem, steps).unwrap_or_else(Blame::unknown)
-    },
+    explain: |run, problem, steps| CHANGE.explain(run, problem, steps),
     ..UNHEALTHY
 };
 
@@ -80,7 +78,7 @@ pub(super) const KINDS: &[Kind] = &[
         thresholds: &[Topic::QuorumLoss],
         // A longer `heartbeat_timeout` would only hide stopped instances.
         remedies: &[],
-        explain: |run, problem, steps| quorum(run, problem, steps).unwrap_or_else(Blame::unknown),
+        explain: quorum,
         ..UNHEALTHY
     },
     UNHEALTHY,
@@ -89,7 +87,7 @@ pub(super) const KINDS: &[Kind] = &[
         name: "leftover instance",
         thresholds: &[Topic::StaleInstances],
         remedies: &[],
-        explain: |run, problem, steps| leftover(run, problem, steps).unwrap_or_else(Blame::unknown),
+        explain: leftover,
         ..UNHEALTHY
     },
     MISSED,

@@ -257,11 +257,11 @@ impl Journey<'_> {
 }
 
 /// Explains a missed or slow update, Serf message or application message.
-pub(super) fn explain(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Blame {
-    trace(run, problem, steps).unwrap_or_else(Blame::unknown)
-}
-
-fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+pub(super) fn explain(
+    run: &Recording<'_>,
+    problem: &Problem,
+    steps: &mut Vec<Step>,
+) -> Option<Blame> {
     let (name, until) = (problem.subject.as_str(), problem.until_ns.unwrap_or(run.end));
     let started = run.lines::<Started>(0..=problem.from_ns).rfind(|line| line.node() == name);
     let origin = started.map(|line| line.slot).or_else(|| run.slot(name))?;
@@ -270,7 +270,7 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
         scripts.rfind(|line| line.event == problem.occurrence && line.what != ScriptStep::Ends);
     let action = script.and_then(|line| run.entry(line.id())).map(|entry| &entry.action);
     if matches!(action, Some(Action::Crash { .. })) {
-        return Some(gossip::detection(run, problem, steps));
+        return gossip::detection(run, problem, steps);
     }
     let since = script.map_or(problem.from_ns, |line| line.time);
     let config = run.config(origin, since);
@@ -280,21 +280,20 @@ fn trace(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Optio
     let is_update = |gossip: &Gossip| matches!(*gossip, Gossip::Member(kind, about, _) if about == subject && kind != MessageKind::Suspect);
     let spreads = run.at::<Spreads>(origin, since..=until).find(|l| l.event == problem.occurrence);
     // Each arrival is a line, and whether it came by a push/pull sync.
-    let (noun, arrivals, copy): (_, Vec<_>, _) = match (problem.metric.split('.').next()?, spreads)
-    {
+    let (noun, arrivals, copy): (_, Vec<_>, _) = match (Kind::of(problem).metric.topic, spreads) {
         (_, Some(sent)) => {
             mult = app_mult(config.app?, config);
             let all = run.lines::<Learned>(since..=until);
             let all = all.filter(|line| line.number == sent.number && line.version >= sent.version);
             ("the message", all.map(|l| (l.any(), l.via == ReceivedVia::PushPull)).collect(), None)
         }
-        ("event", _) => {
+        (Topic::EventDelivery | Topic::MissedEvents, _) => {
             let own = run.at::<UserEvent>(origin, since..=until).find(|l| l.via == SerfVia::Own)?;
             let all = run.lines::<UserEvent>(since..=until).filter(|l| l.ltime == own.ltime);
             let all = all.map(|line| (line.any(), line.via == SerfVia::PushPull));
             ("the event", all.collect(), Some(Gossip::Event(own.ltime)))
         }
-        ("query", _) => {
+        (Topic::QueryDelivery | Topic::MissedQueries, _) => {
             let own = run.at::<Query>(origin, since..=until).find(|l| l.via == SerfVia::Own)?;
             let all = run.lines::<Query>(since..=until).filter(|l| l.ltime == own.ltime);
             let all = all.map(|line| (line.any(), line.via == SerfVia::PushPull));

@@ -128,7 +128,7 @@ pub(super) fn death(
     steps.push(dead.step(format!("Marks {name} {}", dead.new.word())));
     block(run, [run.slot(name)?, dead.slot], at..=at).or_else(|| {
         let question = super::view(0, dead.node(), name, at);
-        let mut blame = (gossip::VIEW.explain)(run, &question, &mut Vec::new());
+        let mut blame = (gossip::VIEW.explain)(run, &question, &mut Vec::new())?;
         blame.steps.truncate(4);
         // The first sentence only repeats the state.
         blame.sentence = blame.sentence.split_once(". ")?.1.to_owned();

@@ -71,7 +71,7 @@ fn ends_in_suspicion(plan: &Plan, entry: &Entry) -> bool {
 }
 
 fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
-    let repeats = occurrences(plan, entry) > 1;
+    let if_once = |modeled| if occurrences(plan, entry) > 1 { Modeled::Neither } else { modeled };
     match &entry.action {
         Action::Pause { .. } | Action::Partition { .. } if ends_in_suspicion(plan, entry) => {
             Modeled::Neither
@@ -88,30 +88,22 @@ fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
         | Action::Fault {
             fault: PathFault::Loss(_) | PathFault::Corrupt(_) | PathFault::Delay(_),
             ..
-        } if !repeats => Modeled::TimeAndMemory,
-        Action::Crash { .. }
-        | Action::Restart { .. }
-        | Action::RollingRestart { .. }
-        | Action::Join { .. }
-        | Action::Leave { .. }
-        | Action::Update { .. }
-        | Action::Pause { .. }
-        | Action::Partition { .. }
+        } => if_once(Modeled::TimeAndMemory),
         // The number of suspicions that the following actions cause is unknown before the run.
-        | Action::Fault { .. }
+        Action::Fault { .. }
         | Action::Block { .. }
         | Action::Program { .. }
         | Action::Control { .. }
         | Action::RollingReplace { .. }
-        | Action::DiscoveryOutage { .. } | Action::AwaitJoin { .. }
+        | Action::DiscoveryOutage { .. }
+        | Action::AwaitJoin { .. }
         | Action::Slow { .. }
         | Action::Clock { .. }
         | Action::Scale { .. }
         | Action::SetConfig { .. } => Modeled::Neither,
         Action::Serf { what, .. } => match what {
-            SerfAction::SetTags { .. } if !repeats => Modeled::Memory,
-            SerfAction::SetTags { .. }
-            | SerfAction::UserEvent { .. }
+            SerfAction::SetTags { .. } => if_once(Modeled::Memory),
+            SerfAction::UserEvent { .. }
             | SerfAction::Query(_)
             | SerfAction::ForceLeave { .. }
             | SerfAction::RotateKey { .. } => Modeled::Neither,

@@ -7,6 +7,7 @@ use wavetank_protocol::{
     Nanos,
     time::{MILLISECOND, SECOND},
 };
+use wavetank_reports::report::OrderedMap;
 use wavetank_scenarios::{CheckedScenario, Fault, FuzzBounds, Overrides, edit, write_duration};
 use wavetank_sim_core::{plan::RepeatLimit, threshold::Threshold};
 
@@ -215,14 +216,9 @@ impl Template {
         let ends = faults.events.iter().map(|event| event.end * MILLISECOND);
         let settle = if settles { self.original.fuzz.settle } else { 0 };
         let end = ends.fold(self.original.plan.duration, Nanos::max) + settle;
-        let mut by_metric: Vec<(&str, Vec<String>)> = Vec::new();
-        for threshold in thresholds {
-            let (metric, expression) =
-                (threshold.metric.name, format!("\"{}\"", threshold.expression));
-            match by_metric.iter_mut().find(|(name, _)| *name == metric) {
-                Some((_, expressions)) => expressions.push(expression),
-                None => by_metric.push((metric, vec![expression])),
-            }
+        let mut by_metric = OrderedMap::<Vec<String>>::default();
+        for Threshold { metric, expression, .. } in thresholds {
+            by_metric.entry(metric.name.to_owned()).or_default().push(format!("\"{expression}\""));
         }
         let each = by_metric.iter().map(|(metric, all)| format!("{metric}: [{}]", all.join(", ")));
         let set = [

@@ -70,7 +70,7 @@ pub fn run_all(
     store: Option<&Store>,
     damaged: &mut Vec<String>,
 ) -> Result<Vec<(usize, Run)>, Error> {
-    let made = run_all_or_abort(jobs, options, store, None, damaged)?;
+    let made = run_all_or_abort(jobs, options, store, &|_, _| false, damaged)?;
     Ok(made.into_iter().filter_map(|(i, run)| Some((i, run?))).collect())
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn run_all_or_abort(
     jobs: &[Job<'_>],
     options: Options<'_>,
     store: Option<&Store>,
-    should_abort: Option<&AbortCheck<'_>>,
+    should_abort: &AbortCheck<'_>,
     damaged: &mut Vec<String>,
 ) -> Result<Vec<JobResult<Run>>, Error> {
     let without_details =
@@ -102,7 +102,7 @@ pub(crate) fn run_or_load<T: Serialize + DeserializeOwned + Send>(
     jobs: &[Job<'_>],
     options: Options<'_>,
     store: Option<&Store>,
-    should_abort: Option<&AbortCheck<'_>>,
+    should_abort: &AbortCheck<'_>,
     damaged: &mut Vec<String>,
     result: fn(FinishedRun) -> Result<T, String>,
 ) -> Result<Vec<JobResult<T>>, Error> {
@@ -125,9 +125,7 @@ pub(crate) fn run_or_load<T: Serialize + DeserializeOwned + Send>(
         Ok(run)
     };
     // `run_batch` only numbers the missing runs.
-    let abort_missing = |nth: usize, counts: &_, effects| {
-        should_abort.is_some_and(|should_abort| should_abort(missing[nth], counts, effects))
-    };
+    let abort_missing = |nth: usize, effects| should_abort(missing[nth], effects);
     let made = run::run_batch(&plans, options, &abort_missing, &keep).map_err(Error::Runtime)?;
     done.extend(made.into_iter().map(|(nth, run)| (missing[nth], run)));
     done.sort_by_key(|(i, _)| *i);

@@ -173,7 +173,7 @@ fn runs_in(folder: &Path) -> usize {
 }
 
 /// Returns the BLAKE3 hash of a run's JSON.
-fn checksum(run: &impl Serialize) -> String {
+pub(super) fn checksum(run: &impl Serialize) -> String {
     let text = serde_json::to_string(run).unwrap_or_default();
     format!("blake3:{}", blake3::hash(text.as_bytes()).to_hex())
 }

@@ -11,7 +11,7 @@ use wavetank_reports::{
     study::{Study, StudyPoint},
 };
 
-use super::{Job, Knob, Point, Shard, SweepFolder, VERSION, points, run_all};
+use super::{Job, Knob, Point, Shard, SweepFolder, VERSION, points, run_all, store::checksum};
 use crate::{
     estimate_memory,
     run::Options,
@@ -293,16 +293,12 @@ fn run_cost(point: &Point) -> u128 {
 impl Manifest {
     /// Computes `plan_hash`, a hash of everything that the runs depend on.
     pub fn hash(&self) -> String {
-        let plan = (&self.version, &self.keys, self.seeds, &self.points);
-        let text = serde_json::to_string(&plan).unwrap_or_default();
-        format!("blake3:{}", blake3::hash(text.as_bytes()).to_hex())
+        checksum(&(&self.version, &self.keys, self.seeds, &self.points))
     }
 
     /// Serializes the manifest as it appears in `sweep.json`.
     pub fn text(&self) -> String {
-        let mut text = serde_json::to_string_pretty(self).unwrap_or_default();
-        text.push('\n');
-        text
+        serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
     }
 }
 

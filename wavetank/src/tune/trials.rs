@@ -10,7 +10,7 @@ use wavetank_reports::{
     scorecard,
 };
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::metrics::{Counts, Metric};
+use wavetank_sim_core::metrics::Metric;
 
 use super::{
     Evaluation, Knob, TuneRequest, confirm, environment::EnvironmentChange, knob::current_value,
@@ -18,7 +18,7 @@ use super::{
 use crate::{
     run::Options,
     scenario::Error,
-    study::{Job, Store, report, run_all_or_abort},
+    study::{Job, Store, report, run_all, run_all_or_abort},
 };
 
 /// The index of the trial with the current settings.
@@ -191,9 +191,8 @@ impl<'a> Trials<'a> {
         };
         let jobs: Vec<Job<'_>> = wanted.iter().map(job).collect();
         let max_effects = if seeds == Seeds::Search { self.max_effects } else { u64::MAX };
-        let abort =
-            |job: usize, _: &Counts, effects| wanted[job].0 != CURRENT && effects > max_effects;
-        let done = run_all_or_abort(&jobs, self.options, self.store, Some(&abort), &mut Vec::new());
+        let abort = |job: usize, effects| wanted[job].0 != CURRENT && effects > max_effects;
+        let done = run_all_or_abort(&jobs, self.options, self.store, &abort, &mut Vec::new());
         let done = done.map_err(Halt::Failed)?;
         if done.len() < jobs.len() {
             return Err(Halt::Stopped);
@@ -225,13 +224,13 @@ impl<'a> Trials<'a> {
             let hash = format!("blake3:{}", hash.to_hex());
             let job = |nth| Job::new(&plan, &hash, self.seed(Seeds::Search, nth));
             let jobs: Vec<Job<'_>> = (0..self.request.seeds).map(job).collect();
-            let done = run_all_or_abort(&jobs, self.options, self.store, None, &mut Vec::new());
+            let done = run_all(&jobs, self.options, self.store, &mut Vec::new());
             let done = done.map_err(Halt::Failed)?;
             if done.len() < jobs.len() {
                 return Err(Halt::Stopped);
             }
             self.run_counts[Seeds::Fresh as usize] += done.len();
-            let runs = done.into_iter().filter_map(|(_, run)| run).collect();
+            let runs = done.into_iter().map(|(_, run)| run).collect();
             if !Evaluation::of(&report(checked, runs), jobs.len(), self.max_event_rate).holds() {
                 failing.push(change.name());
             }

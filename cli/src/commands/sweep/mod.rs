@@ -184,13 +184,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         return Ok(Exit::Passed);
     }
     let study = sweep.study(sweep_runs.runs);
-    show_results(
-        &study,
-        args.print_options,
-        folder.as_ref().zip(args.out.as_deref()),
-        args.png,
-        screen,
-    )?;
+    show_results(&study, args.print_options, folder.as_ref(), args.png, screen)?;
     Ok(exit_status(&study, args.strict, screen))
 }
 
@@ -288,14 +282,7 @@ fn claim(
 ) -> Result<SweepFolder, Failure> {
     let folder = SweepFolder::claim(out, sweep)?;
     folder.set_shard(shard, &shell::command_line(&shell::command_without(&[])))?;
-    let kept = folder.stored_run_count(sweep, shard.unwrap_or(Shard::WHOLE));
-    if kept > 0 {
-        screen.note(&format!(
-            "resuming: found {} in {}",
-            plural(kept, "finished run"),
-            out.display()
-        ));
-    }
+    screen.note_resuming(folder.stored_run_count(sweep, shard.unwrap_or(Shard::WHOLE)), out);
     Ok(folder)
 }
 
@@ -316,15 +303,13 @@ impl PrintOptions {
 pub(super) fn show_results(
     study: &Study,
     print_options: PrintOptions,
-    folder: Option<(&SweepFolder, &Path)>,
+    folder: Option<&SweepFolder>,
     png: bool,
     screen: &Screen,
 ) -> Result<(), Failure> {
-    let written = folder.map(|(folder, _)| folder.write(study, png));
-    if let Some(Ok(written)) = &written {
-        screen.note_written_files(written, print_options.format == Format::Text);
-    }
-    let path = folder.map(|(_, path)| path).filter(|_| matches!(written, Some(Ok(_))));
+    let written = folder.map(|folder| folder.write(study, png));
+    let is_text = print_options.format == Format::Text;
+    let path = screen.note_results(folder.map(SweepFolder::path), written.as_ref(), is_text);
     print_options.print(study, path, screen)?;
     written.transpose()?;
     Ok(())

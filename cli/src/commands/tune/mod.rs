@@ -218,10 +218,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     // Write the files first so that the summary is the last output. The result is printed even if
     // writing failed.
     let written = tuned.folder.as_ref().map(|output| answer.write(output, args.png));
-    if let Some(Ok(written)) = &written {
-        screen.note_written_files(written, args.format == Format::Text);
-    }
-    let out = args.out.as_deref().filter(|_| matches!(written, Some(Ok(_))));
+    let out =
+        screen.note_results(args.out.as_deref(), written.as_ref(), args.format == Format::Text);
     screen.print(&match args.format {
         Format::Text => answer.text(&screen.render_options(args.full, out)),
         Format::Markdown => answer.document().markdown(),

@@ -89,10 +89,8 @@ pub(super) fn slow_gossip(all: &Servers<'_>, slot: Slot, at: Nanos) -> Blame {
         time(config.probe_interval),
         config.suspicion_mult
     );
-    match all.down(slot, at).or_else(|| run.path_fault(slot, leader?, at)) {
-        Some(fault) => fault.leads_to(GOSSIP_DETECTION, sentence),
-        None => Blame::new(GOSSIP_DETECTION, sentence),
-    }
+    let fault = all.down(slot, at).or_else(|| run.path_fault(slot, leader?, at));
+    Blame::after(fault, GOSSIP_DETECTION, sentence)
 }
 
 /// Explains why the catalog lagged behind an agent's check.

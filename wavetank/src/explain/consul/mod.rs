@@ -12,9 +12,7 @@ use wavetank_applications::consul::WRITE_INTERVAL;
 use wavetank_protocol::{Nanos, time::SECOND};
 use wavetank_sim_core::{
     Slot,
-    expectation::Deadline,
     metrics::{self, Topic},
-    plan::Plan,
     threshold::Aggregate,
 };
 
@@ -64,10 +62,7 @@ const MOMENTS: u64 = 25;
 /// Adapts a function that needs the servers and may find no evidence to [`Kind::explain`].
 macro_rules! with_servers {
     ($explain:path) => {
-        |run, problem, steps| {
-            let blame = Servers::new(run).and_then(|all| $explain(&all, problem, steps));
-            blame.unwrap_or_else(Blame::unknown)
-        }
+        |run, problem, steps| $explain(&Servers::new(run)?, problem, steps)
     };
 }
 
@@ -92,7 +87,7 @@ const STALE: Kind = Kind {
     routine: |plan| {
         let all = &plan.cluster.servers.as_ref()?.applications.definitions;
         let delays = all.services.iter().map(|service| {
-            let noticed = service.check.longest_delay().max(detection(plan));
+            let noticed = service.check.longest_delay().max(gossip::due(plan));
             noticed + service.dns_ttl.max(all.query_interval) + SECOND
         });
         delays.max()
@@ -137,7 +132,7 @@ pub(super) const KINDS: &[Kind] = &[
         routine: |plan| {
             let locks = plan.cluster.servers.as_ref()?.applications.definitions.locks.iter();
             let delays = locks.map(|lock| {
-                let release = (2 * lock.ttl).max(detection(plan));
+                let release = (2 * lock.ttl).max(gossip::due(plan));
                 release + lock.lock_delay + lock.retry_interval + lock.restart_delay
             });
             delays.max()
@@ -186,12 +181,6 @@ pub(super) const KINDS: &[Kind] = &[
         ..OVERLAP
     },
 ];
-
-/// Returns the time within which gossip should detect a crash.
-fn detection(plan: &Plan) -> Nanos {
-    let due = |config| Deadline::detection(config, plan.cluster.slots()).due;
-    plan.cluster.configs.iter().map(due).max().unwrap_or(0)
-}
 
 /// Returns evenly spaced moments in a period.
 fn moments(from: Nanos, until: Nanos) -> impl Iterator<Item = Nanos> {
@@ -251,6 +240,14 @@ fn declared_dead(run: &Recording<'_>, name: &str, observer: Slot, at: Nanos) -> 
 }
 
 impl Blame {
+    /// Blames `cause`, as the consequence of `fault` if there is one.
+    fn after(fault: Option<Self>, cause: &'static super::Cause, sentence: String) -> Self {
+        match fault {
+            Some(fault) => fault.leads_to(cause, sentence),
+            None => Self::new(cause, sentence),
+        }
+    }
+
     /// Keeps the responsible event and the chain, but names a cause that follows from this one.
     fn leads_to(self, cause: &'static super::Cause, consequence: impl AsRef<str>) -> Self {
         Self { cause, ..self.so(consequence) }

@@ -134,10 +134,7 @@ impl<'s> Requests<'s> {
         };
         let faults: Option<Vec<Blame>> = all.of(all.home(origin)).map(fault).collect();
         let sentence = format!("{} knew no live server from gossip", failed.node());
-        let blame = match faults.and_then(|mut faults| faults.pop()) {
-            Some(fault) => fault.leads_to(NO_SERVERS, sentence),
-            None => Blame::new(NO_SERVERS, sentence),
-        };
+        let blame = Blame::after(faults.and_then(|mut faults| faults.pop()), NO_SERVERS, sentence);
         Some(blame.with(failed.step(format!("Request fails: {}", Error::NoServers.text()))))
     }
 
@@ -211,10 +208,7 @@ impl<'s> Requests<'s> {
             format!("{name} was the leader, but {} had marked it as failed", view.node());
         let mut failures = self.failures.borrow_mut();
         let why = failures.entry(view.time).or_insert_with(|| declared_dead(run, name, server, at));
-        let blame = match why.clone() {
-            Some(why) => why.leads_to(GOSSIP_FAILED_LEADER, sentence),
-            None => Blame::new(GOSSIP_FAILED_LEADER, sentence),
-        };
+        let blame = Blame::after(why.clone(), GOSSIP_FAILED_LEADER, sentence);
         Some(blame.with(view.step(format!("Stops forwarding requests to {name}"))))
     }
 

@@ -192,10 +192,8 @@ impl<'r> Servers<'r> {
             let sentence =
                 format!("{} was the only voter, and needs a peer to campaign", view.node());
             let left = self.of(home).filter_map(|slot| self.leaving(slot, 0, view.time));
-            let blame = match left.max_by_key(|blame| blame.steps.last().map(|step| step.time_ns)) {
-                Some(left) => left.leads_to(NO_PEERS, sentence),
-                None => Blame::new(NO_PEERS, sentence),
-            };
+            let last = left.max_by_key(|blame| blame.steps.last().map(|step| step.time_ns));
+            let blame = Blame::after(last, NO_PEERS, sentence);
             return Some(blame.with(view.step("Has no other Raft peers")));
         }
         // The latest fault is the one that broke the quorum.
@@ -317,10 +315,7 @@ impl<'r> Servers<'r> {
             format!("{node} campaigned up to term {term}, and then deposed the leader {name}");
         let stepped_down =
             newer.map(Seen::any).or_else(|| run.tagged(RaftRole::TAG, Some(old), at..=at).next());
-        let blame = match fault {
-            Some(fault) => fault.leads_to(HIGHER_TERM, sentence),
-            None => Blame::new(HIGHER_TERM, sentence),
-        };
+        let blame = Blame::after(fault, HIGHER_TERM, sentence);
         let campaigns = [first, rival].map(|l| l.step(format!("Campaigns in term {}", l.term)));
         Some(
             blame

@@ -114,13 +114,11 @@ pub fn perform(
     let command = shell::command_without(&[]);
     let plan = &sweep.largest().checked.plan;
     let file = args.scenario.as_ref().filter(|name| std::path::Path::new(name).is_file());
-    let scenario = match file {
-        None => None,
-        Some(file) => Some(
-            std::fs::read_to_string(file)
-                .map_err(|error| Failure::Usage(format!("cannot read {file}: {error}")))?,
-        ),
+    let read = |file: &String| {
+        std::fs::read_to_string(file)
+            .map_err(|error| Failure::Usage(format!("cannot read {file}: {error}")))
     };
+    let scenario = file.map(read).transpose()?;
     let is_scenario = |word: &String| args.scenario.as_ref() == Some(word);
     let name = job_name(&plan.name);
     let job = Job {

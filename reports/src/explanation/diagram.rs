@@ -11,7 +11,7 @@ use crate::plots::{
     marker::{Marker, Shape},
     sheet::{
         ANNOTATION_LINE, Anchor, BLUE, EDGE, Font, GRID, INK, ORANGE, SECONDARY, Sheet, Stroke,
-        Swatch, VERMILION, shorten, text_width, tint, wrap,
+        Swatch, VERMILION, shorten, tint, widest, wrap,
     },
 };
 
@@ -77,19 +77,15 @@ fn nodes(chain: &[Step]) -> Vec<&str> {
     nodes
 }
 
-fn widest(texts: &[String]) -> f64 {
-    texts.iter().map(|text| text_width(text, Font::TEXT)).fold(0.0, f64::max)
-}
-
 fn sheet(title: &str, subtitle: &str, chain: &[Step]) -> Sheet {
     let nodes = nodes(chain);
     let name = |node: &&str| shorten(&sanitize_line(node), Font::TEXT, NAME_WIDTH);
     let names: Vec<String> = nodes.iter().map(name).collect();
     let times: Vec<String> = chain.iter().map(|step| timestamp(step.time_ns)).collect();
-    let name_width = widest(&names) + GAP;
+    let name_width = widest(&names, Font::TEXT) + GAP;
     let name_rows = if name_width * nodes.len() as f64 > ONE_ROW { 2 } else { 1 };
     let spacing = MIN_SPACING.max(name_width / name_rows as f64);
-    let time_end = EDGE + GAP / 2.0 + widest(&times);
+    let time_end = EDGE + GAP / 2.0 + widest(&times, Font::TEXT);
     let margin = name_width.max(MIN_SPACING) / 2.0;
     let lifeline = |index: usize| time_end + margin + spacing * index as f64;
     let x_of = |node: &str| lifeline(nodes.iter().take_while(|other| **other != node).count());

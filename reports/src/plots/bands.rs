@@ -6,7 +6,7 @@ use wavetank_sim_core::outcome::Unit;
 use super::{
     Plot,
     marker::{LIMIT_LINE, Marker, SERIES, Whisker, open_ends_note},
-    scale::{Estimate, Extent, LOG_RATIO, Scale},
+    scale::{Estimate, LOG_RATIO, Scale},
     sheet::{Anchor, Annotations, BLUE, INK, Panel, Sheet, Swatch, left_margin, tint},
     ticks::Axis,
 };
@@ -63,10 +63,6 @@ pub(crate) struct Line {
 
 /// Draws the plot; `None` without estimates.
 pub(crate) fn plot(name: String, caption: String, bands: &Bands) -> Option<Plot> {
-    Some(Plot::new(name, bands.title.clone(), caption, sheet(bands)?))
-}
-
-fn sheet(bands: &Bands) -> Option<Sheet> {
     let all: Vec<Estimate> = bands
         .panels
         .iter()
@@ -78,16 +74,8 @@ fn sheet(bands: &Bands) -> Option<Sheet> {
     if all.is_empty() || bands.key_axis.values.len() < 2 {
         return None;
     }
-    let mut soft_bounds = Estimate::bounds(&all);
-    soft_bounds.extend(bands.limits.iter().map(|l| l.0));
     let ticks = if bands.panels.len() > 1 { 3 } else { 5 };
-    let extent = Extent {
-        values: &Estimate::values(&all),
-        soft_bounds: &soft_bounds,
-        from_zero: true,
-        ticks,
-    };
-    let y = Scale::new(&extent, bands.unit);
+    let y = Scale::for_estimates(&all, &bands.limits, ticks, bands.unit);
     let several = bands.panels.iter().any(|p| p.lines.len() > 1);
     let whiskers = !several || bands.has_whiskers();
     let open_ends_note = if whiskers { open_ends_note(&all, &y) } else { String::new() };
@@ -140,7 +128,7 @@ fn sheet(bands: &Bands) -> Option<Sheet> {
             sheet.x_labels(&panel, &labels, &bands.key_axis.title);
         }
     }
-    Some(sheet)
+    Some(Plot::new(name, bands.title.clone(), caption, sheet))
 }
 
 fn legend(bands: &Bands, y: &Scale, several: bool) -> Vec<(Swatch, String)> {

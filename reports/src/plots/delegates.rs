@@ -5,8 +5,7 @@ use wavetank_sim_core::{metrics, outcome::Unit};
 
 use super::{
     Inputs, Plot,
-    levels::{LevelCurve, level},
-    levels_plot,
+    levels::{self, LevelCurve, level},
     sheet::{BLUE, ORANGE, VERMILION},
     spread::SpreadKind,
 };
@@ -93,42 +92,25 @@ pub(super) fn levels(inputs: &Inputs) -> Vec<Plot> {
         .iter()
         .filter_map(|series| series.points.last());
     let error = error.map(|point| point.1).fold(0.0, f64::max);
-    [
-        (
-            "serf-queues",
-            format!("Serf queue depth peaks at {}", plural(most(&queues), "message")),
-            "The maximum queue depth on any node in each one-second interval.",
-            &queues[..],
-        ),
-        (
-            "clocks",
-            format!("Lamport clock skew peaks at {}", most(&clocks)),
-            "The difference between the highest and lowest clock among running nodes. A node drops events that trail its \
-             clock by more than the buffer size (512).",
-            &clocks[..],
-        ),
-        (
-            "troubles",
-            format!("Serf problems, max per run ({})", wrong.join(", ")),
-            "A flap is a failed member that returns within the flap timeout. A leave is seen as a failure when a node misses \
-             the leave intent. Pruned messages were dropped from a full queue and may not have reached all nodes.",
-            &troubles[..],
-        ),
-        (
-            "coordinates",
-            format!(
-                "Median coordinate error ends at {}",
-                brief(error, Unit::Share)
-            ),
-            "The relative error of the estimated round-trip time, over node pairs sampled evenly across the cluster.",
-            &coordinates[..],
-        ),
-    ]
-    .into_iter()
-    .filter_map(|(name, title, caption, levels)| {
-        let levels: Vec<LevelCurve> =
-            levels.iter().copied().filter(|l| inputs.is_ever_nonzero(l.curve)).collect();
-        levels_plot(inputs, name, title, caption, &levels)
-    })
-    .collect()
+    let mut plots = Vec::new();
+    let mut add = |name, title, caption, curves: &[LevelCurve]| {
+        let shown: Vec<_> =
+            curves.iter().copied().filter(|l| inputs.is_ever_nonzero(l.curve)).collect();
+        plots.extend(levels::plot(inputs, name, title, caption, &shown));
+    };
+    let title = format!("Serf queue depth peaks at {}", plural(most(&queues), "message"));
+    let caption = "The maximum queue depth on any node in each one-second interval.";
+    add("serf-queues", title, caption, &queues);
+    let title = format!("Lamport clock skew peaks at {}", most(&clocks));
+    let caption = "The difference between the highest and lowest clock among running nodes. A node drops events that trail its \
+             clock by more than the buffer size (512).";
+    add("clocks", title, caption, &clocks);
+    let title = format!("Serf problems, max per run ({})", wrong.join(", "));
+    let caption = "A flap is a failed member that returns within the flap timeout. A leave is seen as a failure when a node misses \
+             the leave intent. Pruned messages were dropped from a full queue and may not have reached all nodes.";
+    add("troubles", title, caption, &troubles);
+    let title = format!("Median coordinate error ends at {}", brief(error, Unit::Share));
+    let caption = "The relative error of the estimated round-trip time, over node pairs sampled evenly across the cluster.";
+    add("coordinates", title, caption, &coordinates);
+    plots
 }

@@ -5,10 +5,10 @@ use wavetank_sim_core::outcome::Unit;
 use super::{
     Plot,
     marker::{LIMIT_LINE, Marker, Shape, Whisker, open_ends_note},
-    scale::{Estimate, Extent, Scale},
+    scale::{Estimate, Scale},
     sheet::{
         Anchor, BLUE, EDGE, Font, GRID, INK, Panel, Sheet, Stroke, Swatch, VERMILION, WIDTH,
-        shorten, text_width,
+        shorten, widest,
     },
     ticks::Axis,
 };
@@ -41,35 +41,20 @@ pub(crate) struct Row {
 
 /// Draws the plot; `None` without values.
 pub(crate) fn plot(name: String, caption: String, dots: &Dots) -> Option<Plot> {
-    Some(Plot::new(name, dots.title.clone(), caption, sheet(dots)?))
-}
-
-fn sheet(dots: &Dots) -> Option<Sheet> {
     let all: Vec<Estimate> = dots.rows.iter().filter_map(|r| r.estimate).collect();
     if all.is_empty() {
         return None;
     }
-    let mut soft_bounds = Estimate::bounds(&all);
-    soft_bounds.extend(dots.limits.iter().map(|l| l.0));
-    let extent = Extent {
-        values: &Estimate::values(&all),
-        soft_bounds: &soft_bounds,
-        from_zero: true,
-        ticks: 4,
-    };
-    let x = Scale::new(&extent, dots.unit);
+    let x = Scale::for_estimates(&all, &dots.limits, 4, dots.unit);
     let mut sheet = Sheet::new();
     let subtitle = dots.subtitle.clone() + &open_ends_note(&all, &x);
     sheet.header(&dots.title, &subtitle, &legend(dots, &x));
     let texts: Vec<String> = dots.rows.iter().map(|r| words(r, dots.unit)).collect();
-    let widest = |texts: &mut dyn Iterator<Item = &String>| {
-        texts.map(|t| text_width(t, Font::TEXT)).fold(0.0, f64::max)
-    };
-    let label_width = widest(&mut dots.rows.iter().map(|r| &r.label)).min(165.0);
+    let label_width = widest(dots.rows.iter().map(|r| &r.label), Font::TEXT).min(165.0);
     let row_height = if dots.rows.len() > 20 { 16.0 } else { 20.0 };
     let panel = Panel {
         left: EDGE + label_width + 10.0,
-        right: WIDTH - EDGE - widest(&mut texts.iter()) - 10.0,
+        right: WIDTH - EDGE - widest(&texts, Font::TEXT) - 10.0,
         top: sheet.height + 4.0,
         bottom: sheet.height + 4.0 + row_height * dots.rows.len() as f64,
         x: x.axis.clone(),
@@ -116,7 +101,7 @@ fn sheet(dots: &Dots) -> Option<Sheet> {
     }
     sheet.x_axis(&panel, None);
     sheet.x_labels(&panel, &x.axis.ticks, &x.title(&dots.x));
-    Some(sheet)
+    Some(Plot::new(name, dots.title.clone(), caption, sheet))
 }
 
 fn legend(dots: &Dots, x: &Scale) -> Vec<(Swatch, String)> {

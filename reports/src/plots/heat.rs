@@ -12,7 +12,7 @@ use super::{
     scale::LOG_RATIO,
     sheet::{
         Anchor, EDGE, Font, INK, PAPER, Rgb, SECONDARY, Sheet, Stroke, Swatch, TEXT, VERMILION,
-        WIDTH, shorten, text_width, tint, wrap,
+        WIDTH, shorten, text_width, tint, widest, wrap,
     },
 };
 use crate::units;
@@ -48,18 +48,13 @@ const BEST_CELL_FRAME: Stroke = Stroke::solid(INK, 2.2);
 
 /// Draws the plot; `None` without values.
 pub(crate) fn plot(name: String, caption: String, heat: &HeatMap) -> Option<Plot> {
-    Some(Plot::new(name, heat.title.clone(), caption, sheet(heat)?))
-}
-
-fn sheet(heat: &HeatMap) -> Option<Sheet> {
     let cells = || heat.cells.iter().flatten().flatten();
     let values: Vec<f64> = cells().map(|c| c.value).collect();
     if values.is_empty() {
         return None;
     }
     let color_scale = ColorScale::new(&values);
-    let widest = heat.rows.1.iter().map(|l| text_width(l, Font::TEXT)).fold(0.0, f64::max);
-    let left = EDGE + 6.0 + widest.min(110.0);
+    let left = EDGE + 6.0 + widest(&heat.rows.1, Font::TEXT).min(110.0);
     let cell_width = (WIDTH - EDGE - left) / heat.columns.1.len() as f64;
     let cell_height = if heat.rows.1.len() > 16 { 16.0 } else { 26.0 };
     let (words, in_unit) = words(&values, heat.unit, cell_width - 5.0, cell_height);
@@ -137,7 +132,7 @@ fn sheet(heat: &HeatMap) -> Option<Sheet> {
         sheet.text((left - 6.0, y), &label, Anchor::End, INK);
     }
     columns(&mut sheet, heat, (left, bottom), cell_width);
-    Some(sheet)
+    Some(Plot::new(name, heat.title.clone(), caption, sheet))
 }
 
 /// Draws white lines between the cells.
@@ -162,7 +157,7 @@ fn grid(
 /// Draws the column labels, in two rows if necessary. If they still do not fit, some are omitted.
 fn columns(sheet: &mut Sheet, heat: &HeatMap, (left, bottom): (f64, f64), cell_width: f64) {
     let labels = &heat.columns.1;
-    let widest = labels.iter().map(|l| text_width(l, Font::TEXT)).fold(0.0, f64::max) + 5.0;
+    let widest = widest(labels, Font::TEXT) + 5.0;
     let rows = if widest <= cell_width || labels.len() < 2 { 1 } else { 2 };
     let every =
         if widest <= cell_width * 2.0 { 1 } else { (widest / (2.0 * cell_width)).ceil() as usize };

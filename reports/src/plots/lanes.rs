@@ -3,7 +3,7 @@
 use wavetank_protocol::Nanos;
 
 use super::{
-    sheet::{Anchor, EDGE, Font, INK, Panel, Rgb, Sheet, WIDTH, shorten, text_width},
+    sheet::{Anchor, EDGE, Font, INK, Panel, Rgb, Sheet, WIDTH, shorten, widest},
     ticks::Axis,
 };
 
@@ -23,7 +23,7 @@ pub(super) fn draw(
     fill: impl Fn(&mut Sheet, &Panel, usize, f64),
 ) {
     let names: Vec<_> = names.iter().map(|name| shorten(name, Font::TEXT, 120.0)).collect();
-    let left = EDGE + 6.0 + names.iter().map(|n| text_width(n, Font::TEXT)).fold(0.0, f64::max);
+    let left = EDGE + 6.0 + widest(&names, Font::TEXT);
     let ((x, unit), top) = (Axis::time(0.0, end as f64, 5), sheet.height + 6.0);
     let bottom = top + ROW_HEIGHT * names.len() as f64 + 4.0;
     let panel = Panel { left, right: WIDTH - 18.0, top, bottom, x, y: Axis::percent() };

@@ -4,6 +4,7 @@
 use wavetank_protocol::Nanos;
 
 use super::{
+    Plot,
     input::{Inputs, Series},
     sheet::{Annotations, Rgb, Sheet, Stroke, Swatch, left_margin, tint},
     steps::{self, Bin},
@@ -33,7 +34,13 @@ pub(super) const fn level<'a>(curve: &'a str, y: &'a str, color: Rgb) -> LevelCu
 }
 
 /// Draws the curves that the report has; `None` if it has none of them.
-pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Option<Sheet> {
+pub(super) fn plot(
+    inputs: &Inputs,
+    name: &str,
+    title: String,
+    caption: &str,
+    levels: &[LevelCurve],
+) -> Option<Plot> {
     let present: Vec<_> = levels.iter().filter(|l| !inputs.curve(l.curve).is_empty()).collect();
     if present.is_empty() || inputs.simulated == 0 {
         return None;
@@ -48,7 +55,7 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
     } else {
         vec![(Swatch::Line(mean), "this run".to_string())]
     };
-    sheet.header(title, "", &legend);
+    sheet.header(&title, "", &legend);
     let (panel_height, ticks) = if present.len() == 1 { (150.0, 4) } else { (78.0, 2) };
     let bins: Vec<_> =
         present.iter().map(|l| pooled(inputs.curve(l.curve), inputs.simulated, l.factor)).collect();
@@ -78,7 +85,7 @@ pub(super) fn sheet(inputs: &Inputs, title: &str, levels: &[LevelCurve]) -> Opti
         sheet.area(band, tint(level.color, 0.3));
         sheet.line(mean, Stroke::solid(level.color, 1.8));
     }
-    Some(sheet)
+    Some(Plot::new(name.into(), title, caption, sheet))
 }
 
 /// Returns each bin's mean, minimum and maximum over the runs that had not yet ended.

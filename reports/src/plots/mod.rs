@@ -157,12 +157,9 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
         [suspect, 0.0] => format!("Up to {}", plural(suspect, "suspect record")),
         [suspect, dead] => format!("Up to {suspect} suspect and {}", dead_records(dead)),
     };
-    plots.extend(levels_plot(inputs, "records", title, caption, &counts));
+    plots.extend(levels::plot(inputs, "records", title, caption, &counts));
     plots.extend(false_positives(inputs));
-    if let Some((sheet, title)) = stack::sheet(inputs) {
-        let caption = "UDP and TCP payload bytes, excluding UDP, TCP and IP headers.";
-        plots.push(Plot::new("bandwidth".into(), title, caption, sheet));
-    }
+    plots.extend(stack::plot(inputs));
     let caption = "Broadcasts waiting to be sent. A queue that does not drain means that the cluster cannot keep up.";
     let queue = [
         LevelCurve {
@@ -176,12 +173,18 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
             "Queue depth peaks at {}",
             plural(inputs.peak(metrics::QUEUE_DEPTH_MAX.name), "broadcast")
         );
-        plots.extend(levels_plot(inputs, "queue", title, caption, &queue));
+        plots.extend(levels::plot(inputs, "queue", title, caption, &queue));
     }
     plots.extend(delegates::levels(inputs));
     let tolerance = [level("raft.tolerance", "servers that can fail", BLUE)];
     let caption = "Running voters beyond the quorum. At 0, the next failure ends all writes.";
-    plots.extend(levels_plot(inputs, "tolerance", "Failure tolerance".into(), caption, &tolerance));
+    plots.extend(levels::plot(
+        inputs,
+        "tolerance",
+        "Failure tolerance".into(),
+        caption,
+        &tolerance,
+    ));
     let caption = "Lifeguard's local health score. 0 is healthy, and each additional point slows the node's probes.";
     let health = [
         LevelCurve {
@@ -194,19 +197,8 @@ pub fn all(inputs: &Inputs) -> Vec<Plot> {
         0.0 => "Health score stays at 0 on all nodes".to_owned(),
         worst => format!("Health score peaks at {worst}"),
     };
-    plots.extend(levels_plot(inputs, "health", title, caption, &health));
+    plots.extend(levels::plot(inputs, "health", title, caption, &health));
     plots
-}
-
-fn levels_plot(
-    inputs: &Inputs,
-    name: &str,
-    title: String,
-    caption: &'static str,
-    levels: &[LevelCurve],
-) -> Option<Plot> {
-    let sheet = levels::sheet(inputs, &title, levels)?;
-    Some(Plot::new(name.into(), title, caption, sheet))
 }
 
 /// Plots the number of running nodes marked dead. Returns `None` if there were no false positives.
@@ -230,7 +222,7 @@ fn false_positives(inputs: &Inputs) -> Option<Plot> {
     };
     let members = plural(own.peak(CURVE), "running node");
     let title = format!("{most} {members} marked dead at the same time");
-    levels_plot(&own, "false-positives", title, caption, &[curve])
+    levels::plot(&own, "false-positives", title, caption, &[curve])
 }
 
 /// `name`, `name-2`, `name-3`, ...

@@ -42,13 +42,13 @@ impl Estimate {
     }
 
     /// The bounds of all intervals.
-    pub fn bounds(estimates: &[Self]) -> Vec<f64> {
+    fn bounds(estimates: &[Self]) -> Vec<f64> {
         estimates.iter().flat_map(|e| e.interval).flatten().collect()
     }
 
     /// Returns the values that the axis must cover. If all estimates are zero, their bounds are
     /// included.
-    pub fn values(estimates: &[Self]) -> Vec<f64> {
+    fn values(estimates: &[Self]) -> Vec<f64> {
         let mut values: Vec<f64> = estimates.iter().map(|e| e.value).collect();
         if values.iter().all(|v| *v == 0.0) {
             values.extend(Self::bounds(estimates));
@@ -107,6 +107,18 @@ impl Scale {
             scale.never = Some(beyond);
         }
         scale
+    }
+
+    /// Returns a scale from zero for `estimates`, which also covers nearby bounds and `limits`.
+    pub fn for_estimates(
+        all: &[Estimate],
+        limits: &[(f64, String)],
+        ticks: u32,
+        unit: Unit,
+    ) -> Self {
+        let (values, mut soft_bounds) = (&Estimate::values(all), Estimate::bounds(all));
+        soft_bounds.extend(limits.iter().map(|limit| limit.0));
+        Self::new(&Extent { values, soft_bounds: &soft_bounds, from_zero: true, ticks }, unit)
     }
 
     /// The coordinate of a value on the axis.

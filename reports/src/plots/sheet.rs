@@ -187,10 +187,15 @@ impl Annotations<'_> {
     pub const NONE: Self = Self { named: &[], shows_words: false };
 }
 
+/// Returns the width of the widest text, or 0 if there is none.
+pub(crate) fn widest(texts: impl IntoIterator<Item = impl AsRef<str>>, font: Font) -> f64 {
+    texts.into_iter().map(|text| text_width(text.as_ref(), font)).fold(0.0, f64::max)
+}
+
 /// The left end of panels with these vertical axes, so that panels one above the other line up.
 pub(crate) fn left_margin<'a>(axes: impl IntoIterator<Item = &'a Axis>) -> f64 {
     let labels = axes.into_iter().flat_map(|a| &a.ticks);
-    EDGE + 6.0 + labels.map(|t| text_width(&t.1, Font::TEXT)).fold(0.0, f64::max)
+    EDGE + 6.0 + widest(labels.map(|tick| &tick.1), Font::TEXT)
 }
 
 impl Panel {

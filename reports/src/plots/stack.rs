@@ -3,6 +3,7 @@
 use wavetank_sim_core::outcome::Unit;
 
 use super::{
+    Plot,
     input::{Inputs, Series},
     sheet::{
         Annotations, BLUE, PAPER, Rgb, SKY, Sheet, Stroke, Swatch, VERMILION, YELLOW, left_margin,
@@ -20,8 +21,8 @@ const KINDS: [(&str, &str, Rgb); 4] = [
     ("bandwidth.stream_ping", "TCP fallback pings", VERMILION),
 ];
 
-/// Returns the plot and its title, or `None` if there are no bandwidth curves.
-pub(super) fn sheet(inputs: &Inputs) -> Option<(Sheet, String)> {
+/// Returns the plot, or `None` if there are no bandwidth curves.
+pub(super) fn plot(inputs: &Inputs) -> Option<Plot> {
     let present: Vec<_> = KINDS.iter().filter(|k| !inputs.curve(k.0).is_empty()).collect();
     if present.is_empty() || inputs.simulated == 0 {
         return None;
@@ -74,7 +75,8 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<(Sheet, String)> {
     for top in &tops[1..present.len()] {
         sheet.line(top.iter().enumerate().map(corner).collect(), Stroke::solid(PAPER, 0.75));
     }
-    Some((sheet, title))
+    let caption = "UDP and TCP payload bytes, excluding UDP, TCP and IP headers.";
+    Some(Plot::new("bandwidth".into(), title, caption, sheet))
 }
 
 /// The mean of the runs that had not ended at a time.
@@ -93,7 +95,7 @@ mod tests {
         let series = vec![Series { end: 240, points: &burst }];
         let curves = [("bandwidth.gossip".to_owned(), series)].into();
         let inputs = Inputs { runs: 1, simulated: 240, curves, ..Inputs::default() };
-        let (_, title) = sheet(&inputs).expect("the plot exists");
+        let title = plot(&inputs).expect("the plot exists").title;
         assert_eq!(title, "Total bandwidth peaks at 20.0 kB/s");
     }
 }

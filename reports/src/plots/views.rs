@@ -6,7 +6,7 @@ use wavetank_sim_core::outcome::{ObservedStatus, StatusTimeline};
 use super::{
     sheet::{
         ANNOTATION_LINE, Anchor, EDGE, Font, GREEN, INK, ORANGE, Panel, Rgb, SKY, Sheet, Swatch,
-        WIDTH, shorten, text_width, tint,
+        WIDTH, shorten, tint, widest,
     },
     ticks::{Axis, duration_text},
 };
@@ -61,8 +61,7 @@ pub(super) fn sheet(seed: u64, timeline: &StatusTimeline) -> Option<Sheet> {
     let (x, unit) = Axis::time(before, after, 5);
     let names: Vec<_> =
         rows.iter().map(|r| shorten(&r.0, Font::regular(size), MAX_NAME_WIDTH)).collect();
-    let left =
-        EDGE + 6.0 + names.iter().map(|n| text_width(n, Font::regular(size))).fold(0.0, f64::max);
+    let left = EDGE + 6.0 + widest(&names, Font::regular(size));
     let panel = Panel {
         left,
         right: WIDTH - 18.0,

@@ -133,17 +133,12 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let holds_flags: Vec<bool> =
         (0..files.len()).map(|i| is_flags(files[i].text) && !is_chart(i)).collect();
     let mut state = ImportState {
-        ring: ring::Ring::default(),
-        store: store::Store::default(),
         randomize_node_name: true,
         // An export with only default values is empty, and must be importable.
         sets_memberlist: files.iter().all(|f| f.text.trim().is_empty()),
         only_flags: holds_flags.iter().all(|flags| *flags),
-        arguments: Vec::new(),
         is_chart: (0..files.len()).any(is_chart),
-        roots: Vec::new(),
-        joined: members::JoinList::default(),
-        flag_values: BTreeMap::new(),
+        ..ImportState::default()
     };
     for (file, _) in holds_flags.iter().enumerate().filter(|(_, flags)| !**flags) {
         read_yaml(file, &mut builder, &mut state);
@@ -226,6 +221,7 @@ fn note_rules(builder: &mut ImportBuilder<'_>, randomize_node_name: bool) {
 }
 
 /// Data collected during an import, other than settings.
+#[derive(Default)]
 struct ImportState {
     ring: ring::Ring,
     store: store::Store,

@@ -1,7 +1,7 @@
 //! `wavetank export`: writes the settings from a scenario or configuration file in a product's
 //! format.
 
-use std::{fmt::Write, path::PathBuf};
+use std::path::PathBuf;
 
 use clap::builder::TypedValueParser;
 use wavetank::{
@@ -14,7 +14,7 @@ use wavetank::{
     scenarios::{default_text, full_path, server_setting},
 };
 
-use super::check::wrap;
+use super::{check::wrap, import::paragraph};
 use crate::{
     args,
     exit::{Exit, Failure},
@@ -251,9 +251,7 @@ pub fn inexpressible_error(product: Product, all: &[Inexpressible]) -> String {
     let mut out = format!("{product} cannot express {}:\n", plural(all.len(), "setting"));
     for Inexpressible { name, value, instead, why } in all {
         let line = format!("{name}: requested {value}, but {instead} would apply; {why}");
-        for (i, line) in wrap(&line, 76).iter().enumerate() {
-            let _ = writeln!(out, "  {}{line}", if i == 0 { "" } else { "  " });
-        }
+        paragraph(&mut out, &line);
     }
     out + "use the values that would apply, or pass `--inexpressible comment`"
 }

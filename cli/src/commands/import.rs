@@ -198,7 +198,7 @@ fn write_notes(out: &mut String, notes: &[Note], screen: &Screen) {
 }
 
 /// Appends `text` as a wrapped paragraph with a hanging indent.
-fn paragraph(out: &mut String, text: &str) {
+pub fn paragraph(out: &mut String, text: &str) {
     for (i, line) in wrap(text, WIDTH - 4).iter().enumerate() {
         let _ = writeln!(out, "  {}{line}", if i == 0 { "" } else { "  " });
     }

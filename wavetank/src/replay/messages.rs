@@ -62,7 +62,7 @@ struct Alerts {
 }
 
 /// The messages of a run.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Messages {
     /// The messages shown in the replay.
     pub listed: Vec<Message>,
@@ -82,13 +82,8 @@ impl Messages {
             let config = plan.cluster.config(slot);
             config.serf.is_some() || config.app.is_some()
         };
-        Self {
-            listed: Vec::new(),
-            spreads: BTreeMap::new(),
-            alerts: BTreeMap::new(),
-            can_receive: plan.cluster.all_slots().map(can_receive).collect(),
-            attached: BTreeSet::new(),
-        }
+        let can_receive = plan.cluster.all_slots().map(can_receive).collect();
+        Self { can_receive, ..Self::default() }
     }
 
     /// Records that a process stopped, losing its messages and containers.

@@ -155,7 +155,10 @@ fn arrow(sheet: &mut Sheet, [from, to]: [f64; 2], y: f64, arrived: bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{explanation::Message, plots::sheet::Mark};
+    use crate::{
+        explanation::Message,
+        plots::sheet::{Mark, text_width},
+    };
 
     fn step(node: &str, text: &str, message: Option<(&str, bool)>) -> Step {
         let message = message.map(|(to, arrived)| Message { to: to.to_owned(), arrived });

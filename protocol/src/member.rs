@@ -162,6 +162,7 @@ impl Interner {
     }
 
     /// Returns a member's name.
+    #[inline]
     pub fn name(&self, member: MemberId) -> &str {
         let end = self.name_ends[member.index()] as usize;
         &self.names[end - usize::from(self.name_lens[member.index()])..end]

@@ -223,7 +223,8 @@ impl Queue {
         NearEvent { key: offset << TIE_BREAKER_BITS | tie_breaker, payload }
     }
 
-    #[inline]
+    #[expect(clippy::inline_always, reason = "a call is 1% of an idle cluster's instructions")]
+    #[inline(always)]
     fn push_near(&mut self, window: u64, near: NearEvent) {
         let i = window as usize & (RING - 1);
         let events = &mut self.ring[i];

@@ -108,6 +108,7 @@ struct Shape {
 
 impl Shape {
     /// Packs the shape into a two-word lookup key.
+    #[inline]
     fn key(self) -> ShapeKey {
         let [alive, suspect, dead, user] = self.kinds.map(u64::from);
         let kinds = alive << 24 | suspect << 16 | dead << 8 | user;
@@ -118,6 +119,7 @@ impl Shape {
     }
 
     /// Returns the number of messages, excluding the primary message.
+    #[inline]
     fn count(self) -> u32 {
         self.kinds.iter().map(|&kind| u32::from(kind)).sum()
     }

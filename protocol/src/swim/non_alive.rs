@@ -169,6 +169,7 @@ impl NonAliveMembers {
     }
 
     /// A filter of all members that have a record.
+    #[inline]
     pub(super) fn filter(&self) -> MemberFilter {
         let mut filter = MemberFilter::default();
         if self.records.len() >= 16 {
@@ -287,7 +288,8 @@ impl NonAliveMembers {
         let has_accuser = |cold: &ColdState| {
             cold.more_accusers.get(&member).is_some_and(|more| more.contains(&from))
         };
-        [EVERYBODY, from].contains(&first)
+        first == EVERYBODY
+            || first == from
             || second == from
             || first != second && self.cold.as_deref().is_some_and(has_accuser)
     }

@@ -76,6 +76,8 @@ impl<'o> Writer<'o> {
     }
 
     /// Writes a key or string.
+    #[expect(clippy::inline_always, reason = "keys are constants, so copying them needs no call")]
+    #[inline(always)]
     pub fn text(&mut self, text: &[u8]) {
         self.raw_header(text.len());
         self.out.extend_from_slice(text);
@@ -117,6 +119,7 @@ impl<'o> Writer<'o> {
         self.container(0x80, 0xde, entries);
     }
 
+    #[inline]
     fn raw_header(&mut self, len: usize) {
         match len {
             0..=31 => self.out.push(0xa0 | len as u8),

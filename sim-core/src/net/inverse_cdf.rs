@@ -11,7 +11,7 @@
 //! either come from `libm` or are exactly specified by IEEE 754, so every platform draws the same
 //! latencies.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use wavetank_protocol::Nanos;
 
@@ -48,13 +48,16 @@ impl Distribution {
     /// Returns the quantile with tail probability `tail` in the lower or upper tail. `tail` must be
     /// in (0, 1/2].
     fn quantile(self, upper: bool, tail: f64) -> f64 {
+        self.quantile_at(upper, tail, normal_tail(tail))
+    }
+
+    /// Like [`Self::quantile`], given `z`, the [`normal_tail`] of `tail`.
+    fn quantile_at(self, upper: bool, tail: f64, z: f64) -> f64 {
         let side = if upper { 1.0 } else { -1.0 };
         match self {
             Self::Uniform { low, width } => low + width * if upper { 1.0 - tail } else { tail },
-            Self::Normal { mean, sd } => mean + side * sd * normal_tail(tail),
-            Self::LogNormal { median, sigma } => {
-                median * libm::exp(side * sigma * normal_tail(tail))
-            }
+            Self::Normal { mean, sd } => mean + side * sd * z,
+            Self::LogNormal { median, sigma } => median * libm::exp(side * sigma * z),
             Self::Pareto { scale, exponent } => {
                 scale * libm::pow(if upper { tail } else { 1.0 - tail }, -1.0 / exponent)
             }
@@ -66,7 +69,7 @@ impl Distribution {
                 // netem's tables use a Pareto distribution with exponent 3, minus its mean, times
                 // 4/3.
                 let heavy = (1.0 / libm::cbrt(above) - 1.5) * (4.0 / 3.0);
-                let sum = normal * side * normal_tail(tail) + pareto * heavy;
+                let sum = normal * side * z + pareto * heavy;
                 // The tables hold 16-bit values scaled by 8192, which clamps them to ±4.
                 size * sum.clamp(-4.0, 4.0)
             }
@@ -90,6 +93,18 @@ fn normal_tail(tail: f64) -> f64 {
     -x
 }
 
+/// The tail probability and z-score of each grid point of one side. Point i is the start of cell
+/// i % 64 of octave i / 64, counted from the lowest octave in the table.
+static GRID: LazyLock<Vec<(f64, f64)>> = LazyLock::new(|| {
+    let point = |i: usize| {
+        let octave = (i >> CELL_BITS) as u32 + MIN_OCTAVE;
+        let cell = (i & ((1 << CELL_BITS) - 1)) as u64;
+        let tail = share((1u64 << octave) + (cell << (octave - CELL_BITS)));
+        (tail, normal_tail(tail))
+    };
+    (0..SIDE_POINTS).map(point).collect()
+});
+
 /// A tabulated inverse CDF.
 #[derive(Clone, Debug)]
 pub(super) struct InverseCdf {
@@ -100,16 +115,10 @@ pub(super) struct InverseCdf {
 
 impl InverseCdf {
     fn new(distribution: Distribution) -> Self {
-        let point = |side: usize, i: usize| {
-            // Grid point i is the start of cell i % 64 of octave i / 64, counted from the lowest
-            // octave in the table.
-            let octave = (i >> CELL_BITS) as u32 + MIN_OCTAVE;
-            let cell = (i & ((1 << CELL_BITS) - 1)) as u64;
-            let word = (1u64 << octave) + (cell << (octave - CELL_BITS));
-            clip(distribution.quantile(side == 1, share(word)))
+        let side = |upper| {
+            GRID.iter().map(move |&(tail, z)| clip(distribution.quantile_at(upper, tail, z)))
         };
-        let grid = (0..2).flat_map(|side| (0..SIDE_POINTS).map(move |i| point(side, i))).collect();
-        Self { distribution, grid }
+        Self { distribution, grid: side(false).chain(side(true)).collect() }
     }
 
     /// Creates a jitter distribution. `size` is the half-width for uniform jitter, and

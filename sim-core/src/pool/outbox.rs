@@ -182,12 +182,16 @@ impl Kernel {
     pub fn send_unless_refused(&mut self, slot: Slot, to: AddressId, words: &[u64]) {
         let is_too_long = packet::len(words) > self.longest_packet;
         if is_too_long || self.hosts[slot.index()].refuses_sends() {
-            if let Some(log) = &mut self.log {
-                log.push(LogEntry::Refused((slot, to), words.to_vec()));
-            }
-            return;
+            return self.log_refused(slot, to, words);
         }
         self.send_packet(slot, self.addresses.endpoint(to), words);
+    }
+
+    #[cold]
+    fn log_refused(&mut self, slot: Slot, to: AddressId, words: &[u64]) {
+        if let Some(log) = &mut self.log {
+            log.push(LogEntry::Refused((slot, to), words.to_vec()));
+        }
     }
 
     /// Sends a packet from the gossip member on a slot and counts its bytes.
@@ -237,7 +241,9 @@ impl Kernel {
                     let copy = self.schedule_arrival(slot, to, at, seq, words);
                     self.arena.mark_duplicate(copy);
                 }
-                self.log_sent(slot, target, words, Ok(at - self.now));
+                if self.log.is_some() {
+                    self.log_sent(slot, target, words, Ok(at - self.now));
+                }
             }
             Delivery::Lost(why) => self.record_loss(slot, target, words, why),
         }
@@ -256,7 +262,7 @@ impl Kernel {
     }
 
     /// Logs a UDP packet for the watcher, with its delay or the reason why it was lost.
-    #[inline]
+    #[cold]
     fn log_sent(&mut self, from: Slot, to: Slot, words: &[u64], delay: Result<Nanos, DropReason>) {
         if let Some(log) = &mut self.log {
             let fault = self.net.take_culprit().or_else(|| {

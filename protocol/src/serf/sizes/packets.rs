@@ -206,6 +206,7 @@ impl MessageData for Shared {
         Some(shape)
     }
 
+    #[inline]
     fn shape_counts(shape: &SerfShape) -> ShapeCounts {
         let messages = [shape.joins, shape.leaves, shape.queries.count, shape.events.count];
         let new_names = shape.new_names.into();

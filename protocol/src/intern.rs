@@ -57,6 +57,14 @@ pub struct LiveIds {
     pub query_params: IdSet,
 }
 
+/// Returns the index of `value` in a short list, and appends it first if it is missing.
+pub fn index_or_push<T: PartialEq>(list: &mut Vec<T>, value: T) -> usize {
+    list.iter().position(|known| *known == value).unwrap_or_else(|| {
+        list.push(value);
+        list.len() - 1
+    })
+}
+
 /// A list of values, indexed by reusable IDs.
 #[derive(Clone, Debug)]
 pub struct Slab<T> {

@@ -81,12 +81,8 @@ impl Server<'_> {
         let (Some(stream), Some(peer), Some(request)) = (stream, peer, request) else {
             return self.cluster.sim.lan_mut().reply_from_real(dial, Err(StreamError::Refused));
         };
-        self.open(
-            stream,
-            (from, peer),
-            Phase::Dialing(self.cluster.sim.lan().slot_at(to), dial),
-            request,
-        );
+        let phase = Phase::Dialing(self.cluster.sim.lan().slot_at(to), dial);
+        self.open(stream, (from, peer), phase, request);
     }
 
     /// Passes on a simulated node's reply, or closes the connection if there is none.
@@ -211,10 +207,7 @@ impl Server<'_> {
         message: StreamMessage,
     ) -> Option<Vec<u8>> {
         let local = self.cluster.local(from);
-        let bytes =
-            self.codec.encode_stream(&mut self.cluster, local.node(), direction, message, &[]);
-        codec::release(&mut self.cluster.tables(), message);
-        bytes
+        self.codec.encode_stream(&mut self.cluster, local.node(), direction, message, &[])
     }
 
     /// Sends the complete message on a connection into the simulated network.

@@ -52,7 +52,6 @@ pub(crate) struct Cluster<'p> {
     agents: BTreeMap<Slot, BTreeMap<SocketAddr, AddressId>>,
     /// The current owner of each real address.
     real_ids: BTreeMap<SocketAddr, AddressId>,
-    real_addresses: BTreeMap<AddressId, SocketAddr>,
     /// The addresses of refused agents, whose packets must not be mistaken for another agent's.
     refused: BTreeSet<SocketAddr>,
     warnings: BTreeSet<String>,
@@ -101,7 +100,6 @@ impl<'p> Cluster<'p> {
             indexed_names: 0,
             agents: BTreeMap::new(),
             real_ids: BTreeMap::new(),
-            real_addresses: BTreeMap::new(),
             refused: BTreeSet::new(),
             warnings: BTreeSet::new(),
         }
@@ -131,7 +129,8 @@ impl<'p> Cluster<'p> {
 
     /// Returns the socket address of a real agent. Only allowed addresses have an ID.
     pub fn real_address(&self, id: AddressId) -> Option<SocketAddr> {
-        self.real_addresses.get(&id).copied()
+        let addresses = self.agents.get(&self.sim.lan().slot_at(id))?;
+        addresses.iter().find(|(_, own)| **own == id).map(|(address, _)| *address)
     }
 
     /// Returns the real agent that sent a UDP packet. An agent that listens on all interfaces sends
@@ -195,7 +194,6 @@ impl<'p> Cluster<'p> {
         };
         addresses.insert(address, id);
         self.real_ids.insert(address, id);
-        self.real_addresses.insert(id, address);
         self.newcomer = Some(slot);
         let (member, now) = (self.sim.lan().host(slot).member(), self.sim.now());
         self.observer.borrow_mut().add_address(now, (slot, member), address);

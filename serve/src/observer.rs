@@ -19,7 +19,7 @@ use crate::Notice;
 /// The maximum number of suspicions that are recorded for each agent.
 const MAX_SUSPICIONS: usize = 1000;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Agent {
     record: RealAgent,
     /// The newest incarnation and status that any node has accepted, or `None` before the join.
@@ -61,13 +61,7 @@ impl Observer {
         address: SocketAddr,
     ) {
         self.slots.insert(member, slot);
-        let agent = self.agents.entry(slot).or_insert_with(|| Agent {
-            record: RealAgent::default(),
-            newest: None,
-            announced: 0,
-            uptime: 0,
-            is_suspected: false,
-        });
+        let agent = self.agents.entry(slot).or_default();
         agent.record.address = address.to_string();
         if let Some((_, status)) = agent.newest {
             let note = if status == Status::Left { "" } else { ", which may cause name conflicts" };
@@ -119,14 +113,12 @@ impl Observer {
             }
             // A suspicion that is still open, or that ended in a leave, has no result.
             let ended = record.suspicions.iter().filter(|s| s.refuted_ns.or(s.dead_ns).is_some());
-            outcome.samples.extend(ended.map(|suspicion| Sample {
-                metric: &metrics::REAL_REFUTATION,
-                occurrence: String::new(),
-                subject: record.name.clone(),
-                observer: String::new(),
-                time: suspicion.suspected_ns,
-                value: suspicion.refuted_ns.map(|refuted| refuted - suspicion.suspected_ns),
-            }));
+            for suspicion in ended {
+                let since = Time(suspicion.suspected_ns);
+                let time = suspicion.refuted_ns.map(|refuted| Time(refuted) - since);
+                let sample = Sample::new(&metrics::REAL_REFUTATION, since, time);
+                outcome.samples.push(Sample { subject: record.name.clone(), ..sample });
+            }
             records.push(record);
         }
         outcome.gauges.extend(gauges);

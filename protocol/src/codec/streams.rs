@@ -155,8 +155,8 @@ impl Codec {
         Some((member, directory.tables().interner.intern_state(member_state)))
     }
 
-    /// Encodes a message. `user_state` is the delegate's state for a push/pull sync, unless the
-    /// delegate is Serf.
+    /// Encodes a message and frees its member lists. `user_state` is the delegate's state for a
+    /// push/pull sync, unless the delegate is Serf.
     pub fn encode_stream(
         &mut self,
         directory: &mut dyn Directory,
@@ -195,6 +195,7 @@ impl Codec {
                 PushPullHeader { nodes, user_state_len: user_state.len() as i64, join }
                     .encode(compat, &mut bytes);
                 bytes.extend([&records, user_state].concat());
+                release(&mut directory.tables(), message);
             }
         }
         Some(self.wrap_stream(local, direction, &bytes))

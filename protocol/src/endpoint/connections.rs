@@ -201,8 +201,6 @@ impl<L: Layer> Endpoint<L> {
     /// Encodes a message and frees its member lists.
     fn encode(&mut self, direction: Direction, message: StreamMessage) -> Option<Vec<u8>> {
         let (local, state) = (local_node!(self), self.layer.local_state());
-        let bytes = self.codec.encode_stream(&mut self.store, local, direction, message, state);
-        codec::release(&mut self.store.tables(), message);
-        bytes
+        self.codec.encode_stream(&mut self.store, local, direction, message, state)
     }
 }

@@ -409,11 +409,6 @@ impl BroadcastQueue {
         }
     }
 
-    /// Deletes all broadcasts.
-    pub fn clear(&mut self) {
-        *self = Self { id: self.id, ..Self::default() };
-    }
-
     /// Returns the number of queued broadcasts.
     #[inline]
     pub fn len(&self) -> u32 {

@@ -215,9 +215,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         }
         self.serf.timers_dirty = true;
         self.serf.event_join_ignore = !self.config.replay_on_join;
-        self.with_swim(None, |node, env| {
-            node.join(env, addresses, JoinInitiator::Application);
-        });
+        self.with_swim(None, |node, env| node.join(env, addresses, JoinInitiator::Application));
         self.end_application_call();
     }
 

@@ -81,10 +81,9 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             Some(BlockedWork::ForceLeave(intent)) => self.broadcast_force_leave(intent),
             None => {}
         }
-        if self.serf.blocked_until != NEVER {
-            return;
+        if self.serf.blocked_until == NEVER {
+            self.unblock_delegate();
         }
-        self.unblock_delegate();
     }
 
     /// Unblocks memberlist's message handler unless something else still blocks it. Queued messages

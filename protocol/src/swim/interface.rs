@@ -63,7 +63,7 @@ pub enum StreamMessage {
 
 /// A TCP connection event delivered to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StreamEvent<M = StreamMessage> {
+pub enum StreamEvent {
     /// An outgoing connection was established.
     Connected {
         /// The connection's token.
@@ -74,7 +74,7 @@ pub enum StreamEvent<M = StreamMessage> {
         /// The connection's token.
         token: u32,
         /// The reply.
-        message: M,
+        message: StreamMessage,
     },
     /// An outgoing connection failed.
     Failed {
@@ -88,22 +88,8 @@ pub enum StreamEvent<M = StreamMessage> {
         /// The transport's ID for the connection.
         stream: u32,
         /// The message.
-        message: M,
+        message: StreamMessage,
     },
-}
-
-impl<M> StreamEvent<M> {
-    /// Converts the event's message with `map`. Returns `None` if `map` does.
-    pub fn filter_map<N>(self, map: impl FnOnce(M) -> Option<N>) -> Option<StreamEvent<N>> {
-        Some(match self {
-            Self::Connected { token } => StreamEvent::Connected { token },
-            Self::Reply { token, message } => StreamEvent::Reply { token, message: map(message)? },
-            Self::Failed { token, why } => StreamEvent::Failed { token, why },
-            Self::Request { stream, message } => {
-                StreamEvent::Request { stream, message: map(message)? }
-            }
-        })
-    }
 }
 
 /// The reason a TCP connection failed.
@@ -157,7 +143,7 @@ pub enum StreamKind {
 
 /// A TCP operation that a node requests from the transport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StreamAction<M = StreamMessage> {
+pub enum StreamAction {
     /// Open a connection. A [`StreamEvent`] with the same token follows unless the node closes the
     /// connection first.
     Dial {
@@ -173,7 +159,7 @@ pub enum StreamAction<M = StreamMessage> {
         /// The connection's token.
         token: u32,
         /// The message.
-        message: M,
+        message: StreamMessage,
         /// The message's length on the wire in bytes.
         len: u64,
     },
@@ -182,7 +168,7 @@ pub enum StreamAction<M = StreamMessage> {
         /// The transport's ID for the connection.
         stream: u32,
         /// The reply.
-        message: M,
+        message: StreamMessage,
         /// The reply's length on the wire in bytes.
         len: u64,
     },
@@ -191,22 +177,6 @@ pub enum StreamAction<M = StreamMessage> {
         /// The connection's token.
         token: u32,
     },
-}
-
-impl<M> StreamAction<M> {
-    /// Converts the action's message with `map`.
-    pub fn map<N>(self, map: impl FnOnce(M) -> N) -> StreamAction<N> {
-        match self {
-            Self::Dial { token, to, kind } => StreamAction::Dial { token, to, kind },
-            Self::Send { token, message, len } => {
-                StreamAction::Send { token, message: map(message), len }
-            }
-            Self::Reply { stream, message, len } => {
-                StreamAction::Reply { stream, message: map(message), len }
-            }
-            Self::Close { token } => StreamAction::Close { token },
-        }
-    }
 }
 
 /// An event that a node reports to observers.

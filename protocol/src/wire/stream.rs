@@ -33,7 +33,8 @@ pub struct PushPull<'a> {
 impl<'a> PushPull<'a> {
     /// Appends the message with its type byte.
     pub fn encode(&self, compat: Compat, out: &mut Vec<u8>) {
-        self.header().encode(compat, out);
+        let (nodes, user_state_len) = (self.nodes.len() as i64, self.user_state.len() as i64);
+        PushPullHeader { nodes, user_state_len, join: self.join }.encode(compat, out);
         for node in &self.nodes {
             node.encode(compat, out);
         }
@@ -53,14 +54,6 @@ impl<'a> PushPull<'a> {
         }
         let user_state = Cow::Borrowed(reader.take(user_state_len)?);
         Ok(Self { join: header.join, nodes, user_state })
-    }
-
-    fn header(&self) -> PushPullHeader {
-        PushPullHeader {
-            nodes: self.nodes.len() as i64,
-            user_state_len: self.user_state.len() as i64,
-            join: self.join,
-        }
     }
 }
 
@@ -244,8 +237,7 @@ fn associated(frame: [u8; 5], label: &[u8]) -> Vec<u8> {
 fn checked_len(len: i64, limit: u32) -> Result<usize, Malformed> {
     match u32::try_from(len) {
         Ok(len) if len <= limit => Ok(len as usize),
-        Ok(_) => Err(Malformed::TooLarge { limit }),
-        Err(_) if len > 0 => Err(Malformed::TooLarge { limit }),
-        Err(_) => Err(Malformed::Range),
+        _ if len < 0 => Err(Malformed::Range),
+        _ => Err(Malformed::TooLarge { limit }),
     }
 }

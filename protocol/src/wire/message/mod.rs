@@ -104,14 +104,7 @@ impl<'a> Message<'a> {
             Some(MessageType::Dead) => Self::Dead(decode_record(body)?),
             Some(MessageType::User) => Self::User(body),
             Some(MessageType::Err) => Self::Err(decode_record(body)?),
-            Some(
-                MessageType::PushPull
-                | MessageType::Compound
-                | MessageType::Compress
-                | MessageType::Encrypt
-                | MessageType::Crc,
-            )
-            | None => return Result::Err(Malformed::Kind(first)),
+            _ => return Result::Err(Malformed::Kind(first)),
         })
     }
 

@@ -154,17 +154,11 @@ impl Cipher for Keyring<'_> {
     }
 
     fn encrypt(&self, nonce: [u8; NONCE], associated: &[u8], text: &mut Vec<u8>) {
-        let nonce = (&nonce).into();
+        let (nonce, inout) = ((&nonce).into(), text.as_mut_slice().into());
         let tag = match &self.keys[usize::from(self.encryption.primary)].aes {
-            Aes::Key128(aes) => {
-                aes.encrypt_inout_detached(nonce, associated, text.as_mut_slice().into())
-            }
-            Aes::Key192(aes) => {
-                aes.encrypt_inout_detached(nonce, associated, text.as_mut_slice().into())
-            }
-            Aes::Key256(aes) => {
-                aes.encrypt_inout_detached(nonce, associated, text.as_mut_slice().into())
-            }
+            Aes::Key128(aes) => aes.encrypt_inout_detached(nonce, associated, inout),
+            Aes::Key192(aes) => aes.encrypt_inout_detached(nonce, associated, inout),
+            Aes::Key256(aes) => aes.encrypt_inout_detached(nonce, associated, inout),
         };
         text.extend_from_slice(&tag.expect("a message is far below AES-GCM's limit of 64 GiB"));
     }

@@ -7,9 +7,10 @@
 use wavetank_protocol::time::{HOUR, MINUTE, Nanos, SECOND};
 
 /// The type of application.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
 pub enum Kind {
     /// A custom application with a transmit-limited queue.
+    #[default]
     UserProgram,
     /// Alertmanager: silences and notifications.
     Alertmanager,

@@ -34,7 +34,7 @@ use wavetank_protocol::{
     member::{AddressId, MemberId, Status},
     message::{Message, Packet},
     queue::{BroadcastName, BroadcastQueue, Notify},
-    rng::{CounterRng, RngKeys},
+    rng::CounterRng,
     sizes::{Contents, SharedDelegateData},
     swim::{self, Env, Includes, Input, Node, Outbox},
     time::{NEVER, Nanos, Time, next_tick},
@@ -238,10 +238,7 @@ pub struct App {
     handled_at: Time,
     streams: Streams,
     me: MemberId,
-    /// Distinguishes this node's random streams from those of other nodes.
-    rng_stream: u32,
-    /// How many random numbers the application has drawn.
-    draws: u32,
+    rng: CounterRng,
     /// Per-application state. Only the field for the node's application is used.
     alertmanager: Alertmanager,
     ring: Ring,
@@ -270,7 +267,7 @@ impl App {
         identity: swim::Identity,
         converged: bool,
     ) -> Self {
-        let (now, keys) = (env.now, env.world.rng_keys);
+        let now = env.now;
         let mut app = Self {
             wake: now,
             timers_dirty: true,
@@ -286,17 +283,15 @@ impl App {
             handled_at: NEVER,
             streams: Streams::default(),
             me: identity.me,
-            rng_stream: identity.rng_stream,
-            draws: 0,
+            rng: env.world.rng_keys.stream(u64::from(identity.rng_stream) << 8 | RNG_PURPOSE),
             alertmanager: Alertmanager::default(),
             ring: Ring::default(),
             networkdb: NetworkDb::default(),
         };
-        let mut rng = app.rng(keys);
         match config.kind {
             Kind::UserProgram => {}
             Kind::Alertmanager if converged => {
-                app.alertmanager = Alertmanager::converged(config, now, &mut rng);
+                app.alertmanager = Alertmanager::converged(config, now, &mut app.rng);
             }
             Kind::Alertmanager => {
                 app.alertmanager = Alertmanager::started(config, now, env.config.gossip_interval);
@@ -309,11 +304,10 @@ impl App {
                 if config.zone_aware {
                     shared.zones.set_member(identity.me, zone, config.bridge);
                 }
-                app.ring = Ring::new(key, config, now, converged, &mut rng);
+                app.ring = Ring::new(key, config, now, converged, &mut app.rng);
             }
-            Kind::NetworkDb => app.networkdb = NetworkDb::new(now, converged, &mut rng),
+            Kind::NetworkDb => app.networkdb = NetworkDb::new(now, converged, &mut app.rng),
         }
-        app.store_rng(&rng);
         app
     }
 
@@ -379,15 +373,6 @@ impl App {
             self.store[key] = entry;
         }
         is_newer
-    }
-
-    fn rng(&self, keys: RngKeys) -> CounterRng {
-        let number = u64::from(self.rng_stream) << 8 | RNG_PURPOSE;
-        keys.stream(number).with_counter(u64::from(self.draws))
-    }
-
-    fn store_rng(&mut self, rng: &CounterRng) {
-        self.draws = rng.drawn() as u32;
     }
 }
 

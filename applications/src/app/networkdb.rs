@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 use smallvec::{SmallVec, smallvec};
 use wavetank_protocol::{
     formulas::retransmit_limit,
+    intern::index_or_push,
     member::MemberId,
     message::Message,
     queue::{BroadcastName, BroadcastQueue, Budget, Notify},
@@ -227,12 +228,7 @@ impl Shared {
         if name == "ingress" {
             return INGRESS;
         }
-        let known = self.networks.iter().position(|other| other == name);
-        let i = known.unwrap_or_else(|| {
-            self.networks.push(name.to_owned());
-            self.networks.len() - 1
-        });
-        i as u16 + 1
+        index_or_push(&mut self.networks, name.to_owned()) as u16 + 1
     }
 
     /// Adds an endpoint and returns its key in the first table, which is watched. Its key in the
@@ -577,7 +573,6 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let me = self.app.me;
         let mut members: Vec<_> =
             self.app.networkdb.network(network).members().filter(|&m| m != me).collect();
-        let mut rng = self.app.rng(self.env.world.rng_keys);
         let wanted = count.min(members.len());
         let mut found = wanted;
         if self.config.before_29 && count < usize::MAX {
@@ -585,16 +580,15 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             found = 0;
             // A draw is wasted if it hits the node itself or an earlier pick.
             for _ in 0..3 * all {
-                if found < wanted && rng.below(all as u32) as usize > found {
+                if found < wanted && self.app.rng.below(all as u32) as usize > found {
                     found += 1;
                 }
             }
         }
         for i in 0..found {
-            let other = i + rng.below((members.len() - i) as u32) as usize;
+            let other = i + self.app.rng.below((members.len() - i) as u32) as usize;
             members.swap(i, other);
         }
-        self.app.store_rng(&rng);
         members[..found].into()
     }
 

@@ -407,19 +407,17 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// `ha_update_timeout`.
     fn update_ha_entry(&mut self) {
         let (now, config) = (self.env.now, self.config);
-        let mut rng = self.app.rng(self.env.world.rng_keys);
-        let pair = rng.below(config.ha_pairs) as usize;
+        let pair = self.app.rng.below(config.ha_pairs) as usize;
         let mean =
             config.ha_update_timeout * u64::from(self.app.members) / u64::from(config.ha_pairs);
-        let mut wait = rng.below_u64(2 * mean.max(1));
+        let mut wait = self.app.rng.below_u64(2 * mean.max(1));
         // The member count was not known before now. The process starts partway through a wait, and
         // the remainder is distributed like the minimum of two draws.
         let begins = self.app.ring.ha_update_at == self.app.started;
         if begins {
-            wait = wait.min(rng.below_u64(2 * mean.max(1)));
+            wait = wait.min(self.app.rng.below_u64(2 * mean.max(1)));
         }
         self.app.ring.ha_update_at = now + 1 + wait;
-        self.app.store_rng(&rng);
         if begins {
             return;
         }
@@ -445,8 +443,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let (now, config) = (self.env.now, self.config);
         let ha_update_interval =
             if config.ha_pairs == 0 { 0 } else { config.ha_update_timeout.max(1) };
-        let mut rng = self.app.rng(self.env.world.rng_keys);
-        let App { ring, timers_dirty, .. } = &mut *self.app;
+        let App { ring, timers_dirty, rng, .. } = &mut *self.app;
         for (at, interval) in [
             (&mut ring.rejoin_at, config.rejoin_all_interval),
             (&mut ring.ha_update_at, ha_update_interval),
@@ -456,7 +453,6 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 *timers_dirty = true;
             }
         }
-        self.app.store_rng(&rng);
         self.end_application_call();
     }
 
@@ -466,9 +462,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let mut found = Vec::new();
         self.env.out.resolve_running(&mut found);
         self.app.ring.uses_dns = true;
-        let mut rng = self.app.rng(self.env.world.rng_keys);
-        rng.shuffle(&mut found);
-        self.app.store_rng(&rng);
+        self.app.rng.shuffle(&mut found);
         let mult = self.env.config.retransmit_mult;
         let some = formulas::retransmit_limit(mult, found.len() as u32);
         let fast = found.iter().take(some as usize);
@@ -512,9 +506,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             return;
         }
         let (least, most) = join_backoff(self.config, failed);
-        let mut rng = self.app.rng(self.env.world.rng_keys);
-        self.app.ring.join_at = self.env.now + least + rng.below_u64((most - least).max(1));
-        self.app.store_rng(&rng);
+        self.app.ring.join_at =
+            self.env.now + least + self.app.rng.below_u64((most - least).max(1));
     }
 
     /// Merges the entries of a message, or of a push/pull state if `message_id` is `None`, and

@@ -140,14 +140,10 @@ impl Server {
         let mut events = VecDeque::new();
         let mut io = RaftIo::new(cx, config, &start.peers, &mut events);
         let raft = match start.converged.clone() {
-            Some((servers, leader)) => Raft::converged(
-                &mut io,
-                config.raft,
-                start.me,
-                servers,
-                leader,
-                catalog::Command::Genesis.encode(),
-            ),
+            Some((servers, leader)) => {
+                let genesis = catalog::Command::Genesis.encode();
+                Raft::converged(&mut io, config.raft, start.me, servers, leader, genesis)
+            }
             None => Raft::new(&mut io, config.raft, start.me, storage),
         };
         let is_converging = start.converged.is_some();
@@ -168,17 +164,6 @@ impl Server {
         }
     }
 
-    /// Calls Raft with the agent's context.
-    fn with_raft<C: Context<Agent>, R>(
-        &mut self,
-        cx: &mut C,
-        config: &Config,
-        peers: &[Peer],
-        call: impl FnOnce(&mut Raft, &mut RaftIo<'_, C>) -> R,
-    ) -> R {
-        call(&mut self.raft, &mut RaftIo::new(cx, config, peers, &mut self.events))
-    }
-
     /// Appends a command to the leader's log.
     pub fn propose(
         &mut self,
@@ -187,11 +172,8 @@ impl Server {
         peers: &[Peer],
         command: catalog::Command,
     ) -> Option<raft::Index> {
-        self.registry.propose(
-            &mut self.raft,
-            &mut RaftIo::new(cx, config, peers, &mut self.events),
-            command,
-        )
+        let mut io = RaftIo::new(cx, config, peers, &mut self.events);
+        self.registry.propose(&mut self.raft, &mut io, command)
     }
 
     /// Returns whether the server refuses requests because it is about to exit.
@@ -377,8 +359,8 @@ impl Server {
                     if !self.raft.is_stable() {
                         return;
                     }
-                    let change = Change::Remove(self.me.0);
-                    self.with_raft(cx, config, peers, |raft, io| raft.change(io, change));
+                    let mut io = RaftIo::new(cx, config, peers, &mut self.events);
+                    self.raft.change(&mut io, Change::Remove(self.me.0));
                     self.has_resigned = true;
                     (Phase::Resigning, NEVER)
                 }

@@ -119,9 +119,7 @@ impl Alertmanager {
 impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Creates a silence on this peer. Its message is at most `bytes` bytes long.
     pub fn silence(&mut self, key: u32, bytes: u32) {
-        let mut rng = self.app.rng(self.env.world.rng_keys);
-        let len = data_len(bytes).saturating_sub(timestamp_bytes_saved(&mut rng)).max(1);
-        self.app.store_rng(&rng);
+        let len = data_len(bytes).saturating_sub(timestamp_bytes_saved(&mut self.app.rng)).max(1);
         let version = self.env.now.since_start().max(1);
         self.publish(Entry { key, version, value: 0, len });
     }

@@ -222,9 +222,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             }
             Step::Backoff { backoff } => self.send_notification(&mut flush, backoff),
             Step::Send { sent, fails: true, backoff } => {
-                let mut rng = self.app.rng(self.env.world.rng_keys);
-                flush.until = now.max(sent + backoff / 2 + rng.below_u64(backoff));
-                self.app.store_rng(&rng);
+                flush.until = now.max(sent + backoff / 2 + self.app.rng.below_u64(backoff));
                 flush.step = Step::Backoff { backoff: (backoff * 3 / 2).min(MAX_BACKOFF) };
             }
             Step::Send { sent, fails: false, .. } => {
@@ -233,19 +231,13 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
                 self.env.out.emit_app(event);
                 let held = self.app.entry(key).map_or(0, |entry| entry.version);
                 if held <= now.since_start() {
-                    let mut rng = self.app.rng(self.env.world.rng_keys);
                     let GroupSize { alerts, one_alert_len } = group.size;
-                    let len = notification_len(alerts, one_alert_len, &mut rng);
-                    self.app.store_rng(&rng);
+                    let len = notification_len(alerts, one_alert_len, &mut self.app.rng);
                     if let Some(decision) = self.app.alertmanager.decisions.get_mut(&key) {
                         decision.own = now.since_start();
                     }
-                    self.store_and_broadcast(Entry {
-                        key,
-                        version: now.since_start(),
-                        value: u32::from(flush.firing),
-                        len,
-                    });
+                    let (version, value) = (now.since_start(), u32::from(flush.firing));
+                    self.store_and_broadcast(Entry { key, version, value, len });
                 }
                 return !Self::is_resolved(group, flush);
             }
@@ -289,11 +281,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
 
     /// Sends the notification. `backoff` is the retry delay if the receiver fails.
     fn send_notification(&mut self, flush: &mut Flush, backoff: Nanos) {
-        let mut rng = self.app.rng(self.env.world.rng_keys);
         let Receiver { latency, failure_probability } =
             shared(&mut self.env.world.delegates).receiver;
-        let fails = failure_probability.hit(rng.word());
-        self.app.store_rng(&rng);
+        let fails = failure_probability.hit(self.app.rng.word());
         flush.step = Step::Send { sent: self.env.now, fails, backoff };
         flush.until = self.env.now + latency;
     }

@@ -26,7 +26,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Handles a membership change or the end of a join.
     pub(in crate::app) fn nodes_changed(&mut self, event: swim::Event) {
         let (now, interner) = (self.env.now, &self.env.world.interner);
-        let is_there = |status| matches!(status, Status::Alive | Status::Suspect);
+        let is_there = |status: Status| !status.is_dead_or_left();
         let db = &mut self.app.networkdb;
         match event {
             swim::Event::Joined { by: JoinInitiator::Rejoin, .. } => db.joining[1] = false,
@@ -177,10 +177,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     /// Tries to reconnect to a random failed node.
     pub(super) fn join_failed_node(&mut self) {
         self.reap_failed_nodes();
-        let mut rng = self.app.rng(self.env.world.rng_keys);
         let failed = &self.app.networkdb.failed;
-        let one = failed.get(rng.below(failed.len() as u32) as usize).copied();
-        self.app.store_rng(&rng);
+        let one = failed.get(self.app.rng.below(failed.len() as u32) as usize).copied();
         self.app.networkdb.reconnecting = one.map(|failed| failed.member);
         let address = one.map(|failed| failed.address);
         self.join_again(address.as_slice(), JoinInitiator::Reconnect);

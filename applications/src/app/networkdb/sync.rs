@@ -2,6 +2,7 @@
 
 use wavetank_protocol::{
     member::{AddressId, MemberId},
+    rng::Rng,
     time::{Nanos, SECOND, Time},
 };
 
@@ -60,9 +61,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let all = (0..).zip(&self.app.networkdb.networks);
         let own = all.filter(|(_, network)| network.join_state != JoinState::NotJoined);
         let mut networks: Vec<u16> = own.map(|(number, _)| number).collect();
-        let mut rng = self.app.rng(self.env.world.rng_keys);
-        wavetank_protocol::rng::Rng::shuffle(&mut rng, &mut networks);
-        self.app.store_rng(&rng);
+        self.app.rng.shuffle(&mut networks);
         self.next_sync(BulkSyncs { is_periodic: true, networks, ..BulkSyncs::default() });
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank_protocol::Nanos;
+use wavetank_protocol::{Nanos, Time};
 
 use crate::{
     expectation::Tally,
@@ -56,6 +56,14 @@ pub struct Sample {
     pub time: Nanos,
     /// The value in the metric's unit, or `None` (infinite) if the measured event never happened.
     pub value: Option<u64>,
+}
+
+impl Sample {
+    /// Creates a sample that belongs to no occurrence or node.
+    pub fn new(metric: &'static Metric, since: Time, value: Option<u64>) -> Self {
+        let (occurrence, subject, observer) = Default::default();
+        Self { metric, occurrence, subject, observer, time: since.since_start(), value }
+    }
 }
 
 /// A trend's samples in compressed form, used when there are too many to store individually. Values
@@ -248,6 +256,13 @@ pub struct PerformedEntry {
     pub count: u64,
     /// Names of up to 32 affected nodes, in slot order.
     pub nodes: Vec<String>,
+}
+
+impl PerformedEntry {
+    /// Creates an entry that affects no nodes.
+    pub(crate) fn new(occurrence: String, action: &str, Time(at): Time) -> Self {
+        Self { occurrence, action: action.to_owned(), at, count: 0, nodes: Vec::new() }
+    }
 }
 
 /// What the simulated nodes observed of a real agent (`wavetank serve`). Times are since the start of

@@ -55,10 +55,7 @@ pub struct AlertGroup {
 impl Simulation<'_> {
     /// Performs an occurrence's application action.
     pub(super) fn act_app(&mut self, occurrence: Occurrence) {
-        let plan = self.plan;
-        let Action::App { who, what } = &plan.timeline[occurrence.entry as usize].action else {
-            return;
-        };
+        let Action::App { who, what } = self.action(occurrence) else { return };
         let (mut slots, admin_slots) = if matches!(what, AppAction::Forget) {
             let slots = self.select(occurrence, 0, who);
             let admin_slots = self.admin_slots(&slots);
@@ -152,7 +149,7 @@ impl Simulation<'_> {
             }
             AppAction::RingChange => {
                 for slot in slots {
-                    let member = self.lan.kernel.hosts[slot.index()].member();
+                    let member = self.lan.member(slot);
                     let key = self.lan.world.delegates.app.instance_key(member);
                     self.lan.world.delegates.app.watch(key);
                     // Each heartbeat rewrites the whole instance, so any later version contains the
@@ -188,7 +185,7 @@ impl Simulation<'_> {
     ///
     /// If earlier processes left instances behind, the instance of a running process stays.
     fn instances_to_forget(&self, slot: Slot, admin_slots: &[Slot]) -> Vec<(Slot, MemberId, u32)> {
-        let current = self.lan.kernel.hosts[slot.index()].member();
+        let current = self.lan.member(slot);
         let is_own = |member: MemberId| self.lan.slot_of[member.index()] == slot;
         let listed = |(member, key): (MemberId, u32)| {
             let has_instance = |admin: &&Slot| {
@@ -222,20 +219,14 @@ impl Simulation<'_> {
             if self.lan.exceeds_memory() {
                 return;
             }
-            let member = self.lan.kernel.hosts[slot.index()].member();
+            let member = self.lan.member(slot);
             let mut endpoint = 0;
             if change == NetworkChange::Start {
                 endpoint =
                     self.lan.world.delegates.app.add_endpoint(Location { network, node: member });
                 let entry = Entry { key: endpoint, ..Entry::default() };
-                self.report_spread(
-                    occurrence,
-                    slot,
-                    None,
-                    EntryKind::Endpoint,
-                    entry,
-                    Some(network),
-                );
+                let kind = EntryKind::Endpoint;
+                self.report_spread(occurrence, slot, None, kind, entry, Some(network));
                 let cluster = cluster_ref!(self.lan);
                 self.lan
                     .kernel
@@ -285,7 +276,7 @@ impl Simulation<'_> {
     ) {
         self.report_spread(occurrence, slot, to, kind, entry, None);
         let cluster = cluster_ref!(self.lan);
-        let source = (slot, self.lan.kernel.hosts[slot.index()].member());
+        let source = (slot, self.lan.member(slot));
         self.lan.kernel.metrics.begin_entry(occurrence, source, to, kind, entry, &cluster);
     }
 

@@ -35,11 +35,7 @@ impl Simulation<'_> {
         begins: bool,
         until: Time,
     ) {
-        let Action::Control { change, .. } =
-            &self.plan.timeline[usize::from(occurrence.entry)].action
-        else {
-            return;
-        };
+        let Action::Control { change, .. } = self.action(occurrence) else { return };
         let control = if begins { change.begin } else { change.undo };
         let next = match (change.flap, begins) {
             (None, true) => Some(until),

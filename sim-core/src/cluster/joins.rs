@@ -49,7 +49,7 @@ impl<'p> Simulation<'p> {
     /// Joins the process on a slot through the slots in `via`. If `via` is empty, uses the
     /// delegate's choice or other running nodes.
     pub(super) fn join_through(&mut self, slot: Slot, via: &[Slot]) {
-        let own = if via.is_empty() { self.lan.delegate_join_addresses(slot) } else { None };
+        let own = if via.is_empty() { self.lan.app_join_addresses(slot) } else { None };
         let addresses = own.unwrap_or_else(|| {
             let chosen: Vec<Slot> = if via.is_empty() {
                 self.default_peers(slot)

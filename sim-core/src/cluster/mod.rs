@@ -34,8 +34,9 @@ use wavetank_protocol::{NEVER, Nanos, Time, serf::payloads::Tags, time::MILLISEC
 
 use crate::{
     Slot,
+    observe::Occurrence,
     outcome::Outcome,
-    plan::Plan,
+    plan::{Action, Plan},
     pool::{Notice, Pause, Pool, start::empty_pool},
     watch::{Detail, Watch, Watcher},
 };
@@ -137,11 +138,6 @@ impl<'p> Simulation<'p> {
         &mut self.lan
     }
 
-    /// Returns the WAN pool, if the run has one.
-    pub fn wan(&self) -> Option<&Pool<'p>> {
-        self.wan.as_deref()
-    }
-
     /// Handles all events before `until`. Stops early if the run exceeds its memory limit.
     pub fn advance(&mut self, until: Time) {
         loop {
@@ -172,6 +168,11 @@ impl<'p> Simulation<'p> {
             }
         }
         self.lan.kernel.delegates.apply_pending();
+    }
+
+    /// Returns the action of a timeline occurrence.
+    fn action(&self, occurrence: Occurrence) -> &'p Action {
+        &self.plan.timeline[usize::from(occurrence.entry)].action
     }
 
     /// Handles the WAN pool's events at the current time.

@@ -50,7 +50,7 @@ impl Simulation<'_> {
     /// Tells the pools the node ID and tags of a slot's next process.
     pub(super) fn update_identity(&mut self, slot: Slot) {
         let Some(programs) = self.programs.as_deref() else { return };
-        let member = self.lan.host(slot).member();
+        let member = self.lan.member(slot);
         if let Some((_, id)) = self.lan.kernel.identities.get_mut(member.index()) {
             *id = programs.id(slot).0;
         }
@@ -108,7 +108,7 @@ impl Simulation<'_> {
             }
             (Command::JoinWan(addresses), _, Some(wan)) => wan.join(slot, &addresses),
             (Command::UserEvent(name), ..) => {
-                let sender = self.lan.host(slot).member();
+                let sender = self.lan.member(slot);
                 let payload = self.lan.interner().name(sender).as_bytes().to_vec();
                 let body = self.intern_body(name, Some(&payload));
                 self.script.announcements.insert(body, (name, sender));

@@ -24,7 +24,7 @@ impl Simulation<'_> {
     /// Starts a rolling restart or replacement. Its event stays pending until the last batch.
     pub(super) fn begin_rollout(&mut self, occurrence: Occurrence) {
         self.lan.kernel.metrics.open_changes.expect(occurrence.entry);
-        match &self.plan.timeline[usize::from(occurrence.entry)].action {
+        match self.action(occurrence) {
             Action::RollingRestart { who, last, .. } => {
                 let mut slots = self.record_targets(occurrence, who, "rolling-restart");
                 self.sort_by_role(&mut slots, *last);
@@ -127,9 +127,8 @@ impl Simulation<'_> {
     /// Stops the next batch of a rolling restart, and schedules its restart and the following
     /// batch. Skips nodes that are stopped or leaving.
     pub(super) fn restart_batch(&mut self, occurrence: Occurrence, rest: Vec<Slot>) {
-        let plan = self.plan;
         let Action::RollingRestart { parallel, every, down, leave, wait, .. } =
-            &plan.timeline[occurrence.entry as usize].action
+            self.action(occurrence)
         else {
             return;
         };

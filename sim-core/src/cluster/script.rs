@@ -216,13 +216,6 @@ pub struct Script {
 }
 
 impl Script {
-    fn add(&mut self, task: Task) -> TaskId {
-        let id = self.next_task;
-        self.next_task += 1;
-        self.tasks.insert(id, task);
-        id
-    }
-
     /// Returns the first of `slots` slots whose node is not starting or joining together with the
     /// node on `slot`.
     pub(super) fn first_not_starting_with(&mut self, slot: Slot, slots: u32) -> u32 {
@@ -251,7 +244,9 @@ impl Simulation<'_> {
             _ => 0,
         };
         let place = task.entry().map_or(0, |entry| u32::from(entry) + 1);
-        let id = self.script.add(task);
+        let id = self.script.next_task;
+        self.script.next_task += 1;
+        self.script.tasks.insert(id, task);
         self.lan.kernel.push_task(at, id, (rank, place));
     }
 
@@ -332,16 +327,13 @@ impl Simulation<'_> {
                 self.join_cluster(slot);
             }
             Task::Restart { slot, occurrence } => self.restart(slot, occurrence),
-            Task::JoinAtNewAddress { slot, generation, via } => {
-                if self.is_same_process(slot, generation) {
-                    self.join_through(slot, &via);
-                }
-            }
-            Task::RetryJoin { slot, generation } => {
-                if self.is_same_process(slot, generation) {
-                    self.attempt_join(slot);
-                }
-            }
+            Task::JoinAtNewAddress { slot, generation, .. }
+            | Task::RetryJoin { slot, generation }
+            | Task::Stop { slot, generation }
+                if !self.is_same_process(slot, generation) => {}
+            Task::JoinAtNewAddress { slot, via, .. } => self.join_through(slot, &via),
+            Task::RetryJoin { slot, .. } => self.attempt_join(slot),
+            Task::Stop { slot, .. } => self.stop_after_leave(slot),
             Task::Replace(occurrence, steps) => self.continue_replacing(occurrence, steps),
             Task::RestartBatch { occurrence, rest } => self.restart_batch(occurrence, rest),
             Task::AwaitBatch { occurrence, wait, batch, rest, earliest } => {
@@ -353,11 +345,6 @@ impl Simulation<'_> {
             Task::Alert(_, task) => self.send_alerts(task),
             Task::ExpectNotification(occurrence, group) => {
                 self.expect_notifications(occurrence, group);
-            }
-            Task::Stop { slot, generation } => {
-                if self.is_same_process(slot, generation) {
-                    self.stop_after_leave(slot);
-                }
             }
         }
         self.lan.kernel.metrics.set_running_task(false);
@@ -385,8 +372,7 @@ impl Simulation<'_> {
         if !self.script.is_start_due(slot, occurrence) {
             return;
         }
-        let plan = self.plan;
-        let action = &plan.timeline[occurrence.entry as usize].action;
+        let action = self.action(occurrence);
         self.report_continuation(occurrence, &[slot]);
         let Some((_, options, via)) = action.restart() else {
             return self.start_and_join(occurrence, slot);
@@ -406,16 +392,15 @@ impl Simulation<'_> {
         if self.lan.is_running(slot) && !self.is_active(slot) {
             return self.await_start(occurrence, slot);
         }
-        let action = &self.plan.timeline[occurrence.entry as usize].action;
+        let action = self.action(occurrence);
         let (via, [name_of, address_of, node_id_of]) = match action {
             Action::Join { via, name_of, address_of, node_id_of, .. } => {
                 (via.iter().collect(), [*name_of, *address_of, *node_id_of])
             }
             _ => (Vec::new(), [None; 3]),
         };
-        let member = |slot: Slot| self.lan.kernel.hosts[slot.index()].member();
-        let keeps_name =
-            self.lan.is_running(slot) && name_of.is_some_and(|other| member(other) != member(slot));
+        let keeps_name = self.lan.is_running(slot)
+            && name_of.is_some_and(|other| self.lan.member(other) != self.lan.member(slot));
         if keeps_name || address_of.is_some_and(|other| !self.take_address_of(slot, other)) {
             let cluster = cluster_ref!(self.lan);
             return self.lan.kernel.metrics.record_refused_join(slot, &cluster);
@@ -427,8 +412,7 @@ impl Simulation<'_> {
             }
             if let Some(other) = name_of {
                 // Both nodes now share this name, so other nodes' records for it refer to both.
-                let member = self.lan.kernel.hosts[other.index()].member();
-                self.lan.set_member(slot, member);
+                self.lan.set_member(slot, self.lan.member(other));
                 self.lan.views.set_addresses_match_members(false);
             } else {
                 self.lan.return_borrowed_name(slot);
@@ -596,8 +580,7 @@ impl Simulation<'_> {
 
     /// Performs an occurrence's action.
     fn perform_action(&mut self, occurrence: Occurrence) {
-        let plan = self.plan;
-        match &plan.timeline[occurrence.entry as usize].action {
+        match self.action(occurrence) {
             Action::Crash { who, kind } => {
                 let slots = self.select(occurrence, 0, who).into_iter();
                 let (running, others): (Vec<Slot>, Vec<Slot>) =
@@ -788,7 +771,7 @@ impl Simulation<'_> {
         // All pools see the same conditions, so they assign the same IDs.
         let id = self.lan.kernel.net.apply(occurrence.entry, condition);
         self.wan.iter_mut().for_each(|wan| _ = wan.kernel.net.apply(occurrence.entry, condition));
-        let action = &self.plan.timeline[usize::from(occurrence.entry)].action;
+        let action = self.action(occurrence);
         let is_brief = self.is_brief_fault(occurrence.entry);
         if !matches!(action, Action::Block { gossip_only: true, .. }) {
             self.with_programs(|programs, _| {

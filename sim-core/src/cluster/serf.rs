@@ -142,7 +142,7 @@ impl Simulation<'_> {
         let names = (0..).map(MemberId).zip(&self.lan.slot_of);
         let own = names.filter(|&(_, &owner)| owner == slot).map(|(member, _)| member);
         let failed: Vec<MemberId> = own.filter(is_failed).collect();
-        if failed.is_empty() { vec![self.lan.kernel.hosts[slot.index()].member()] } else { failed }
+        if failed.is_empty() { vec![self.lan.member(slot)] } else { failed }
     }
 
     /// Sends a user event from a slot and measures its dissemination.

@@ -95,7 +95,7 @@ impl Truth {
         value: Option<Nanos>,
     ) -> Sample {
         let subject = format!("{} on {}", of.0, self.node(of.1).label);
-        Sample { subject, ..run_sample(metric, since, value) }
+        Sample { subject, ..Sample::new(metric, since, value) }
     }
 }
 
@@ -103,12 +103,6 @@ impl Truth {
 pub(super) fn incident(metric: &'static Metric, subject: String, Time(from): Time) -> Incident {
     let (metric, until) = (metric.name.to_owned(), Some(from));
     Incident { metric, subject, from, until, count: 1, ..Default::default() }
-}
-
-/// Returns a sample that describes a whole run.
-pub(super) fn run_sample(metric: &'static Metric, since: Time, value: Option<Nanos>) -> Sample {
-    let (occurrence, subject, observer) = Default::default();
-    Sample { metric, occurrence, subject, observer, time: since.0, value }
 }
 
 /// Everything that the metrics can look at when something happens.

@@ -8,13 +8,16 @@ use wavetank_applications::consul::{
 };
 use wavetank_protocol::{NEVER, Nanos, Time, member::MemberId, serf::Status, time::SECOND};
 
-use super::apps::{SLACK, Scene, Truth, incident, run_sample};
+use super::{
+    apps::{SLACK, Scene, Truth, incident},
+    measures::curve,
+};
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
     metrics::{self, DnsCounts, Metric, family},
     observe::samples::NamedSamples,
-    outcome::{Curve, Incident, Outcome, Sample},
+    outcome::{Incident, Outcome, Sample},
     watch::{AgentState, Record},
 };
 
@@ -30,7 +33,7 @@ type Key = (ServiceId, MemberId);
 type Milestones = [Time; 3];
 
 /// An instance's true state, and the progress of its failure toward DNS.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Instance {
     slot: Slot,
     /// When its service or agent failed, unless it is healthy.
@@ -179,15 +182,8 @@ impl DnsMeasures {
             Some((slot, node)) => {
                 let keys = node.services.keys().map(|id| (*id, node.name));
                 for key in keys.clone() {
-                    let new = Instance {
-                        slot,
-                        failed_at: None,
-                        noticed: None,
-                        unlisted: None,
-                        removal_due: None,
-                    };
                     if node.agent == AgentState::Up {
-                        self.instances.entry(key).or_insert(new).slot = slot;
+                        self.instances.entry(key).or_default().slot = slot;
                     }
                     let Some(instance) = self.instances.get_mut(&key) else { continue };
                     if is_healthy(truth, key, instance.slot) {
@@ -298,10 +294,8 @@ impl DnsMeasures {
         since: Time,
         value: Option<Nanos>,
     ) {
-        let of = (
-            truth.definitions.services[usize::from(key.0)].name.as_str(),
-            self.instances[&key].slot,
-        );
+        let service = &truth.definitions.services[usize::from(key.0)];
+        let of = (service.name.as_str(), self.instances[&key].slot);
         let observer = truth.node(resolver).label.clone();
         self.results.samples.push(Sample { observer, ..truth.sample(metric, of, since, value) });
     }
@@ -382,13 +376,8 @@ impl DnsMeasures {
             }
         } else if is_endless || sent.is_some() && since < now {
             let (stages, reached) = self.stages(truth, key, since, sent.unwrap_or(now), now);
-            self.push(
-                truth,
-                &metrics::DNS_STALE_TIME,
-                who,
-                since,
-                (!is_endless).then(|| now - since),
-            );
+            let time = (!is_endless).then(|| now - since);
+            self.push(truth, &metrics::DNS_STALE_TIME, who, since, time);
             for (stage, (metric, time)) in metrics::DNS_STAGES.into_iter().zip(stages).enumerate() {
                 let has_ended = !is_endless || stage != reached;
                 self.push(truth, metric, who, since, has_ended.then_some(time));
@@ -446,10 +435,8 @@ impl DnsMeasures {
                 let Some(instance) = self.instances.get(&(id, name)) else { return };
                 let (pushed, noticed) = (now.saturating_sub(waited), instance.noticed);
                 let noticed = noticed.unwrap_or((pushed, Nanos::MAX));
-                (
-                    (id, name),
-                    Some([noticed.0, self.synced(truth, instance.slot, noticed, pushed), now]),
-                )
+                let synced = self.synced(truth, instance.slot, noticed, pushed);
+                ((id, name), Some([noticed.0, synced, now]))
             }
             Effect::Deregistered(name, id) => {
                 let Some(instance) = self.instances.get_mut(&(id, name)) else { return };
@@ -489,11 +476,8 @@ impl DnsMeasures {
                     Incident { from: sent.0, ..incident(&metrics::DNS_FAILED, subject, scene.now) }
                 });
             }
-            self.results.query_ended(
-                sent,
-                scene.now - sent,
-                if result.is_ok() { State::Met } else { State::Missed },
-            );
+            let state = if result.is_ok() { State::Met } else { State::Missed };
+            self.results.query_ended(sent, scene.now - sent, state);
         }
         let Ok(listing) = result else { return index.is_some() };
         let latest = &mut resolver.answers[usize::from(id)];
@@ -558,11 +542,7 @@ impl Results {
             (&metrics::DNS_QUERY_TIME, self.longest_query),
         ] {
             if let Some((time, since)) = longest {
-                self.samples.push(run_sample(
-                    metric,
-                    since,
-                    Some(time).filter(|time| *time != Nanos::MAX),
-                ));
+                self.samples.push(Sample::new(metric, since, (time != Nanos::MAX).then_some(time)));
             }
         }
         self.samples.finish(outcome);
@@ -581,10 +561,9 @@ impl Results {
         for (index, metric) in
             metrics::DNS_STAGES.into_iter().enumerate().filter(|_| !kept.is_empty())
         {
-            let points =
+            let points: Vec<_> =
                 kept.iter().map(|(since, stages)| (since.0, stages[index] as f64)).collect();
-            let subject = metric.name.to_owned();
-            outcome.curves.push(Curve { curve: "dns.stages", subject, points, ..Curve::default() });
+            outcome.curves.push(curve("dns.stages", metric.name, &points));
         }
     }
 }

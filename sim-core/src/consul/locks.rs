@@ -7,8 +7,8 @@ use wavetank_applications::consul::{Effect, Event, Health, Lock, LockId, LockSta
 use wavetank_protocol::{Nanos, Time};
 
 use super::{
-    apps::{SLACK, Scene, Truth, incident, run_sample},
-    measures::{MAX_POINTS, step},
+    apps::{SLACK, Scene, Truth, incident},
+    measures::{curve, step},
 };
 use crate::{
     Slot,
@@ -132,14 +132,10 @@ impl LockMeasures {
                 lock.contenders.entry(slot).or_default().is_contending = state != LockState::Idle;
                 if let LockState::Holding(session) = state {
                     self.counts.acquired += 1;
-                    let (is_freed, has_stopped) = (lock.freed_early.remove(&session), false);
-                    lock.tenures.push(Tenure {
-                        slot,
-                        session,
-                        is_freed,
-                        has_stopped,
-                        failed_at: None,
-                    });
+                    let is_freed = lock.freed_early.remove(&session);
+                    let tenure =
+                        Tenure { slot, session, is_freed, has_stopped: false, failed_at: None };
+                    lock.tenures.push(tenure);
                 } else {
                     self.stop(scene, (id, home), slot, state == LockState::Waiting);
                 }
@@ -156,12 +152,8 @@ impl LockMeasures {
                 self.incidents.extend(loss(scene, lock, tenure.slot).filter(|_| is_first));
                 if let Some(since) = tenure.failed_at {
                     let (of, time) = ((lock.name.as_str(), tenure.slot), Some(scene.now - since));
-                    self.samples.push(scene.truth.sample(
-                        &metrics::LOCKS_RELEASE_TIME,
-                        of,
-                        since,
-                        time,
-                    ));
+                    let sample = scene.truth.sample(&metrics::LOCKS_RELEASE_TIME, of, since, time);
+                    self.samples.push(sample);
                 }
             }
             _ => return,
@@ -190,13 +182,8 @@ impl LockMeasures {
             let is_overdue =
                 own.overlap_since.is_some() || scene.now - since > deadline(scene.truth, lock);
             if since < scene.now && (gives_up || is_overdue) {
-                let time = gives_up.then(|| scene.now - since);
-                self.samples.push(scene.truth.sample(
-                    &metrics::LOCKS_STOP_TIME,
-                    (&lock.name, slot),
-                    since,
-                    time,
-                ));
+                let (of, time) = ((lock.name.as_str(), slot), gives_up.then(|| scene.now - since));
+                self.samples.push(scene.truth.sample(&metrics::LOCKS_STOP_TIME, of, since, time));
             }
         }
     }
@@ -237,12 +224,9 @@ impl LockMeasures {
                         State::Excused(Excuse::Superseded)
                     });
                     if since < now {
-                        self.samples.push(truth.sample(
-                            &metrics::LOCKS_FAILOVER_TIME,
-                            (&lock.name, slot),
-                            since,
-                            Some(now - since),
-                        ));
+                        let (of, time) = ((lock.name.as_str(), slot), Some(now - since));
+                        let sample = truth.sample(&metrics::LOCKS_FAILOVER_TIME, of, since, time);
+                        self.samples.push(sample);
                     }
                 }
                 _ => {}
@@ -297,13 +281,7 @@ impl LockMeasures {
             }
             for (slot, Contender { history, .. }) in &own.contenders {
                 let subject = format!("{} on {}", lock.name, truth.node(*slot).label);
-                let points = history[..history.len().min(MAX_POINTS)].to_vec();
-                outcome.curves.push(Curve {
-                    curve: "locks.state",
-                    subject,
-                    points,
-                    ..Curve::default()
-                });
+                outcome.curves.push(curve("locks.state", &subject, history));
             }
         }
         if self.counts.acquired > 0 {
@@ -311,11 +289,8 @@ impl LockMeasures {
             outcome.curves.push(Curve { curve: "locks.overlap", points, ..Curve::default() });
             outcome.add_precondition(Precondition::Lock, true);
             let has_ended = self.locks.values().all(|lock| lock.overlap_since.is_none());
-            self.samples.push(run_sample(
-                &metrics::LOCKS_OVERLAP_TIME,
-                Time::ZERO,
-                has_ended.then_some(self.overlap),
-            ));
+            let time = has_ended.then_some(self.overlap);
+            self.samples.push(Sample::new(&metrics::LOCKS_OVERLAP_TIME, Time::ZERO, time));
         }
         self.counts.missed = self.failovers.missed;
         self.counts.lost =

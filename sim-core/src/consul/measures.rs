@@ -11,7 +11,7 @@ use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use super::{
     Agents,
-    apps::{Apps, incident, run_sample},
+    apps::{Apps, incident},
     wan,
 };
 use crate::{
@@ -19,13 +19,13 @@ use crate::{
     expectation::{Excuse, State, Tally},
     metrics::{self, AgentCounts, Metric, family},
     observe::measures::{Measures, RunEnd},
-    outcome::{Curve, Gauge, Outcome},
+    outcome::{Curve, Gauge, Outcome, Sample},
     plan::{Plan, SlotSet},
     runtime::Runtime,
 };
 
 /// The maximum number of points in a curve.
-pub(super) const MAX_POINTS: usize = 2000;
+const MAX_POINTS: usize = 2000;
 
 /// The maximum number of `clients.down` incidents in a run.
 const MAX_DOWN: usize = 100;
@@ -106,6 +106,12 @@ struct History {
     home: usize,
     roles: Vec<(Nanos, f64)>,
     terms: Vec<(Nanos, f64)>,
+}
+
+/// Returns a curve of the first `MAX_POINTS` points.
+pub(super) fn curve(curve: &'static str, subject: &str, points: &[(Nanos, f64)]) -> Curve {
+    let points = points[..points.len().min(MAX_POINTS)].to_vec();
+    Curve { curve, subject: subject.to_owned(), points, ..Curve::default() }
 }
 
 /// Appends a point to a step curve if the value has changed.
@@ -270,22 +276,14 @@ impl AgentMeasures {
     }
 
     fn raft_event(&mut self, agents: &Runtime<Agent>, slot: Slot, event: raft::Event, now: Time) {
-        let Some(storage) = agents.program(slot).and_then(Agent::raft).map(Raft::storage) else {
-            return;
-        };
+        let Some(raft) = agents.program(slot).and_then(Agent::raft) else { return };
+        let storage = raft.storage();
         let home = self.servers[&slot].home;
         let has_leader = self.leader(agents, home).is_some();
         let cluster = &mut self.datacenters[home];
         let is_safe = match event {
             // A single voter has already won by the time that its events arrive here.
-            raft::Event::Entered(Role::Candidate, _)
-                if agents
-                    .program(slot)
-                    .and_then(Agent::raft)
-                    .is_some_and(|raft| raft.role() == Role::Leader) =>
-            {
-                return;
-            }
+            raft::Event::Entered(Role::Candidate, _) if raft.role() == Role::Leader => return,
             raft::Event::Committed(index) => cluster.safety.committed(index, storage),
             raft::Event::Entered(Role::Leader, term) => {
                 self.counts.elections += 1;
@@ -419,16 +417,13 @@ impl Measures for AgentMeasures {
         outcome.gauges.extend(gauges.filter(|gauge| gauge.count > 0));
         let leaderless = self.datacenters.iter().filter_map(|cluster| cluster.leaderless_since);
         let worst = self.datacenters.iter().map(|cluster| cluster.downtime).max();
-        self.samples.push((
-            &metrics::LEADER_DOWNTIME,
-            Time::ZERO,
-            worst.filter(|_| leaderless.clone().count() == 0),
-        ));
+        let downtime = worst.filter(|_| leaderless.clone().count() == 0);
+        self.samples.push((&metrics::LEADER_DOWNTIME, Time::ZERO, downtime));
         self.samples.extend(leaderless.map(|since| (&metrics::LEADER_ELECTION_TIME, since, None)));
         let undetected = self.stopped_clients.values().flatten();
         self.samples.extend(undetected.map(|since| (&metrics::CLIENTS_DETECTION, *since, None)));
         outcome.samples.extend(
-            self.samples.iter().map(|&(metric, time, value)| run_sample(metric, time, value)),
+            self.samples.iter().map(|&(metric, time, value)| Sample::new(metric, time, value)),
         );
         self.apps.iter_mut().for_each(|apps| apps.finish(now, outcome));
         outcome.troubles.extend(self.marked_down.iter().map(|&(name, time)| {
@@ -443,12 +438,6 @@ impl Measures for AgentMeasures {
         outcome.counters.extend(counters);
         outcome.add_expectations(&family::WRITES, self.writes);
 
-        let curve = |curve, subject: &str, points: &[(Nanos, f64)]| Curve {
-            curve,
-            subject: subject.to_owned(),
-            points: points[..points.len().min(MAX_POINTS)].to_vec(),
-            ..Curve::default()
-        };
         outcome.curves.push(curve("writes.down", "", &self.outage_curve()));
         outcome.curves.push(curve("raft.tolerance", "", &self.tolerance));
         for History { name, roles, terms, .. } in self.servers.values() {

@@ -431,13 +431,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// Excludes all pairs with this slot from the partition heal measurements.
     pub fn exclude_from_heals(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
+        let state = |observer, subject| cluster.member_state_of(observer, subject);
         for heal in &mut self.heals {
-            heal.exclude(
-                slot,
-                &self.reachability,
-                |a, b| cluster.member_state_of(a, b),
-                cluster.now,
-            );
+            heal.exclude(slot, &self.reachability, state, cluster.now);
         }
         self.sample_heals();
     }
@@ -509,13 +505,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
 
     /// Records that the run is ending early.
     pub fn record_early_end(&mut self, why: String, now: Time) {
-        self.happened.push(PerformedEntry {
-            occurrence: why,
-            action: "end".to_owned(),
-            at: now.since_start(),
-            nodes: Vec::new(),
-            count: 0,
-        });
+        self.happened.push(PerformedEntry::new(why, "end", now));
     }
 
     /// Records that the process on a slot quit after losing a name conflict vote. All such
@@ -537,21 +527,16 @@ impl<M: MeasureSet> MetricsCollector<M> {
         slot: Slot,
         cluster: &ClusterRef<'_>,
     ) {
-        let name = cluster.slot_name(slot);
-        if let Some(entry) = self.happened.iter_mut().find(|entry| entry.action == action) {
-            entry.count += 1;
-            if entry.nodes.len() < MAX_LISTED_NAMES {
-                entry.nodes.push(name);
-            }
-            return;
-        }
-        self.happened.push(PerformedEntry {
-            occurrence: title.to_owned(),
-            action: action.to_owned(),
-            at: cluster.now.since_start(),
-            count: 1,
-            nodes: vec![name],
+        let known = self.happened.iter().position(|entry| entry.action == action);
+        let index = known.unwrap_or_else(|| {
+            self.happened.push(PerformedEntry::new(title.to_owned(), action, cluster.now));
+            self.happened.len() - 1
         });
+        let entry = &mut self.happened[index];
+        entry.count += 1;
+        if entry.nodes.len() < MAX_LISTED_NAMES {
+            entry.nodes.push(cluster.slot_name(slot));
+        }
     }
 
     /// Records that a timeline event acts on these slots.
@@ -572,17 +557,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         if !self.results.count_occurrence(occurrence.entry) {
             return;
         }
-        let occurrence = self.occurrence_name(occurrence);
+        let entry = PerformedEntry::new(self.occurrence_name(occurrence), action, cluster.now);
         let names = slots.iter().map(|&slot| cluster.slot_name(slot));
         let nodes = names.take(MAX_LISTED_NAMES).collect();
-        let (action, count) = (action.to_owned(), slots.len() as u64);
-        self.happened.push(PerformedEntry {
-            occurrence,
-            action,
-            at: cluster.now.since_start(),
-            count,
-            nodes,
-        });
+        self.happened.push(PerformedEntry { count: slots.len() as u64, nodes, ..entry });
     }
 
     /// Records that the timeline is about to change the cluster.
@@ -763,6 +741,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         cluster: &ClusterRef<'_>,
     ) -> Spread<K> {
         let deadline = self.message_deadline(slot, cluster);
+        let reach = &self.reachability;
         Spread {
             occurrence,
             occurrence_name: self.occurrence_name(occurrence),
@@ -770,13 +749,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             slot,
             began: cluster.now,
             key,
-            coverage: Coverage::new(
-                cluster.now,
-                deadline,
-                Some(slot),
-                recipients,
-                &self.reachability,
-            ),
+            coverage: Coverage::new(cluster.now, deadline, Some(slot), recipients, reach),
             is_awaited: true,
         }
     }

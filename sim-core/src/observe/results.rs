@@ -171,16 +171,7 @@ impl Results {
 
     /// Ends the measurement of the `nth` change. `why` applies to the nodes that it has not reached.
     pub fn add(&mut self, nth: u32, change: Change, why: Ending, now: Time, samples: &mut Samples) {
-        let Change {
-            occurrence,
-            member,
-            kind,
-            began,
-            first_suspected,
-            first_dead,
-            unknown_to_all,
-            ..
-        } = change;
+        let Change { occurrence, member, kind, began, index_in_entry, .. } = change;
         let scripted = change.is_scripted();
         let sample = |value| RawSample {
             began,
@@ -188,7 +179,7 @@ impl Results {
             occurrence: scripted.then_some(occurrence),
             value,
         };
-        let CoverageResult { tally, missed, height, times, points, .. } =
+        let CoverageResult { tally, missed, height: expected, times, points, .. } =
             change.coverage.finish(why, now);
         if !scripted {
             // Refutations can happen at any time, so one that is not due yet is not a failure.
@@ -215,10 +206,10 @@ impl Results {
                 RawStatusTimeline { occurrence, member, began, observers: change.statuses };
             self.status_timelines.push((nth, timeline));
         }
-        if crash && !unknown_to_all {
+        if crash && !change.unknown_to_all {
             let since = |instant: Option<Time>| instant.map(|i| i - began);
-            samples.push(&metrics::DETECTION_SUSPECT, sample(since(first_suspected)));
-            samples.push(&metrics::DETECTION_FIRST, sample(since(first_dead)));
+            samples.push(&metrics::DETECTION_SUSPECT, sample(since(change.first_suspected)));
+            samples.push(&metrics::DETECTION_FIRST, sample(since(change.first_dead)));
         }
         let Some(times) = times else { return };
         if crash {
@@ -231,18 +222,9 @@ impl Results {
         }
         self.tallies.entry(occurrence.entry).or_default().ended += 1;
         if change.wants_curve {
-            self.keep_curve(
-                nth,
-                ChangeCurve {
-                    occurrence,
-                    member,
-                    began,
-                    index_in_entry: change.index_in_entry,
-                    crash,
-                    expected: height,
-                    points,
-                },
-            );
+            let curve =
+                ChangeCurve { occurrence, member, began, index_in_entry, crash, expected, points };
+            self.keep_curve(nth, curve);
         }
     }
 

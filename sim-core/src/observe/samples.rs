@@ -96,12 +96,9 @@ impl Samples {
         for Trend { metric, raw, buckets } in std::mem::take(&mut self.trends) {
             histograms.extend(buckets.map(|buckets| buckets.histogram(metric)));
             samples.extend(raw.into_iter().map(|s| Sample {
-                metric,
                 occurrence: s.occurrence.map(&name).unwrap_or_default(),
                 subject: s.member.map(|m| cluster.member_name(m)).unwrap_or_default(),
-                observer: String::new(),
-                time: s.began.since_start(),
-                value: s.value,
+                ..Sample::new(metric, s.began, s.value)
             }));
         }
         samples.sort_by(|a, b| {

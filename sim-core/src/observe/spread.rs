@@ -271,12 +271,9 @@ impl<K: SpreadKey> Spreads<K> {
         let times = kind.times.into_iter().zip(times);
         for (metric, value) in times.filter_map(|(metric, value)| Some((metric?, value))) {
             self.samples.push(Sample {
-                metric,
                 occurrence: spread.occurrence_name.clone(),
                 subject: spread.subject.clone(),
-                observer: String::new(),
-                time: spread.began.since_start(),
-                value,
+                ..Sample::new(metric, spread.began, value)
             });
         }
         if kind.curve.is_empty() {

@@ -39,33 +39,6 @@ pub struct Plan {
     pub most_queued: Option<u32>,
 }
 
-impl Plan {
-    /// Returns the slots that may run a process at some point, either from the start or because a
-    /// timeline event starts one.
-    pub fn running_slots(&self) -> SlotSet {
-        let groups = &self.cluster.groups;
-        let first = |group: usize| groups[..group].iter().map(|g| g.nodes).sum::<u32>();
-        let mut ranges = Vec::new();
-        for (i, group) in groups.iter().enumerate().filter(|(_, group)| !group.stopped) {
-            ranges.push((first(i), first(i) + group.nodes));
-        }
-        for entry in &self.timeline {
-            match &entry.action {
-                Action::Join { who: Selector { candidates: Candidates::Set(set), .. }, .. }
-                | Action::RollingReplace { with: set, .. } => {
-                    ranges.extend(set.ranges());
-                }
-                Action::Scale { group, to } => {
-                    let first = first(usize::from(*group));
-                    ranges.push((first, first + to));
-                }
-                _ => {}
-            }
-        }
-        SlotSet::from_ranges(ranges)
-    }
-}
-
 /// The cluster's nodes. A node's *slot* is its index across all groups, in file order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
@@ -117,7 +90,7 @@ impl Cluster {
     /// Datacenters take precedence.
     pub fn separate_clusters(&self) -> Vec<u16> {
         fn service(group: &Group) -> Option<&str> {
-            group.labels.iter().find(|(key, _)| key == "service").map(|(_, name)| name.as_str())
+            group.label("service")
         }
         if self.datacenters.len() > 1 {
             return self.each_slot().map(|(_, group, _)| self.datacenter_of(group)).collect();
@@ -213,7 +186,7 @@ impl Cluster {
 }
 
 /// A group of nodes with the same settings and labels.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Group {
     /// Name of the group.
     pub name: String,
@@ -247,14 +220,19 @@ pub enum RealNames {
 }
 
 impl Group {
+    /// Returns the value of a label.
+    pub fn label(&self, key: &str) -> Option<&str> {
+        self.labels.iter().find(|label| label.0 == key).map(|label| label.1.as_str())
+    }
+
     /// Returns the group's `zone` label.
     pub fn zone(&self) -> Option<&str> {
-        self.labels.iter().find(|(key, _)| key == "zone").map(|(_, zone)| zone.as_str())
+        self.label("zone")
     }
 
     /// Returns the group's `datacenter` label, or `dc1` if it has none.
     pub fn datacenter(&self) -> &str {
-        self.labels.iter().find(|(key, _)| key == "datacenter").map_or("dc1", |(_, name)| name)
+        self.label("datacenter").unwrap_or("dc1")
     }
 
     /// Returns the name of the group's node number `index`, zero-padded to the width of the group's

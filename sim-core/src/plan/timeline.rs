@@ -422,25 +422,7 @@ impl Action {
         match self {
             Self::Restart { who, options, via, .. }
             | Self::RollingRestart { who, options, via, .. } => Some((who, options, via)),
-            Self::Crash { .. }
-            | Self::Join { .. }
-            | Self::Leave { .. }
-            | Self::RollingReplace { .. }
-            | Self::DiscoveryOutage { .. }
-            | Self::Scale { .. }
-            | Self::Update { .. }
-            | Self::Serf { .. }
-            | Self::App { .. }
-            | Self::SetConfig { .. }
-            | Self::Pause { .. }
-            | Self::Slow { .. }
-            | Self::Clock { .. }
-            | Self::Fault { .. }
-            | Self::Partition { .. }
-            | Self::Block { .. }
-            | Self::Control { .. }
-            | Self::AwaitJoin { .. }
-            | Self::Program { .. } => None,
+            _ => None,
         }
     }
 

@@ -33,6 +33,11 @@ impl Pool<'_> {
         &self.kernel.hosts[slot.index()]
     }
 
+    /// Returns the member that a slot runs, or last ran.
+    pub(crate) fn member(&self, slot: Slot) -> MemberId {
+        self.host(slot).member()
+    }
+
     /// Returns a member's state in the view of the process on a slot, or `None` if the process is
     /// not running or does not know the member.
     pub fn member_state(&self, slot: Slot, member: MemberId) -> Option<MemberState> {

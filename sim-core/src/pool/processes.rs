@@ -4,6 +4,7 @@ use rustc_hash::FxHashMap;
 use wavetank_applications::{Config, app::quorum::Check};
 use wavetank_protocol::{
     NEVER, Nanos, Time,
+    intern::index_or_push,
     member::{AddressId, Attributes, AttributesId, MemberId},
     rng::{CounterRng, Rng},
     serf::tags::ROLE_ONLY_PROTOCOL,
@@ -161,10 +162,10 @@ impl Pool<'_> {
         let kept = self.history.incarnations.get(&slot).filter(|_| options.keep_incarnation);
         let incarnation = kept.copied().unwrap_or(1);
         if options.new_name {
-            let before = self.kernel.hosts[slot.index()].member();
+            let before = self.member(slot);
             self.rename(slot);
             if !options.new_instance {
-                let member = self.kernel.hosts[slot.index()].member();
+                let member = self.member(slot);
                 self.world.delegates.app.rename_instance(before, member);
             }
         }
@@ -202,7 +203,7 @@ impl Pool<'_> {
     /// Restores a slot's own name for its next process, if the previous process used another slot's
     /// name.
     pub(crate) fn return_borrowed_name(&mut self, slot: Slot) {
-        let present = self.kernel.hosts[slot.index()].member();
+        let present = self.member(slot);
         if self.slot_of[present.index()] != slot
             && let Some(own) = self.slot_of.iter().rposition(|&owner| owner == slot)
         {
@@ -232,12 +233,7 @@ impl Pool<'_> {
 
     /// Returns the index of the given settings, adding them if they are new.
     pub(crate) fn config_index(&mut self, config: Config) -> u16 {
-        let known = self.configs.iter().position(|c| *c == config);
-        let index = known.unwrap_or_else(|| {
-            self.configs.push(config);
-            self.configs.len() - 1
-        });
-        index as u16
+        index_or_push(&mut self.configs, config) as u16
     }
 
     /// Returns the index of a node's settings after a `set-config` event. `new_configs` maps each
@@ -304,7 +300,7 @@ impl Pool<'_> {
     /// Handles the return of a node's leave call.
     pub(crate) fn leave_returned(&mut self, slot: Slot) {
         if let Some(since) = self.history.leaving.remove(&slot) {
-            let member = self.kernel.hosts[slot.index()].member();
+            let member = self.member(slot);
             self.kernel.metrics.leave_ended(slot, member, Some(self.kernel.now - since));
             self.notify(Notice::LeaveReturned(slot));
         }

@@ -98,11 +98,8 @@ pub fn empty_pool<'p>(
     let checked = if plan.cluster.datacenters.is_empty() { &[][..] } else { &slot_of };
     let identities = checked.iter().map(identity).collect();
     for (slot, group, _) in plan.cluster.each_slot() {
-        hosts.push(Host::new(
-            initial_address(slot),
-            members[slot.index()],
-            plan.cluster.config_index(slot, group),
-        ));
+        let config = plan.cluster.config_index(slot, group);
+        hosts.push(Host::new(initial_address(slot), members[slot.index()], config));
     }
     let has_delegates = plan.cluster.configs.iter().any(|c| c.serf.is_some() || c.app.is_some());
     // dskit sends packets over TCP connections.
@@ -178,12 +175,11 @@ impl Pool<'_> {
             return attributes;
         }
         let meta_len = self.plan.cluster.locate(slot).0.meta_bytes;
-        let config = &self.configs[self.kernel.hosts[slot.index()].hot.config as usize];
         Attributes {
             address: self.kernel.hosts[slot.index()].address,
             meta: self.world.interner.new_meta(meta_len),
             meta_len,
-            protocol: config.protocol_version,
+            protocol: self.config(slot).protocol_version,
         }
     }
 
@@ -234,7 +230,7 @@ impl Pool<'_> {
             let id = self.world.interner.intern_attributes(announced);
             attributes.push(id);
             let state = MemberState {
-                member: self.kernel.hosts[slot.index()].member(),
+                member: self.member(slot),
                 status: Status::Alive,
                 incarnation: 1,
                 attributes: id,
@@ -247,18 +243,13 @@ impl Pool<'_> {
         let cluster_age = together.then(|| chacha(self.seed, purpose::CLUSTER_AGE).below_u64(DAY));
         let mut rng = chacha(self.seed, purpose::PHASES + (u64::from(first.0) << 32));
         for (i, &slot) in slots.iter().enumerate() {
-            let config = &self.configs[self.kernel.hosts[slot.index()].hot.config as usize];
-            let ticker_age = rng.below_u64(ticker_cycle(config));
+            let ticker_age = rng.below_u64(ticker_cycle(self.config(slot)));
             let converged_start = ConvergedStart { ticker_age, members, state_bytes, cluster_age };
             let identity = self.identity(slot, attributes[i]);
             self.report_start(slot, identity);
             self.create_converged_node(slot, identity, converged_start, &mut serfs);
         }
-        let known: Vec<_> = slots
-            .iter()
-            .zip(&attributes)
-            .map(|(&slot, &id)| (self.kernel.hosts[slot.index()].member(), id))
-            .collect();
+        let known: Vec<_> = slots.iter().map(|&slot| self.member(slot)).zip(attributes).collect();
         self.kernel.metrics.start_converged(&known, Time::ZERO);
         self.converge_apps(slots);
         emit!(self, watch::Event::Converged(slots));
@@ -332,12 +323,9 @@ impl Pool<'_> {
             self.rename(slot);
         }
         let i = slot.index();
-        let attributes = if let Some(attributes) = self.history.attributes.get(&slot) {
-            let mut attributes = *attributes;
-            attributes.address = self.kernel.hosts[i].address;
-            attributes.protocol =
-                self.configs[self.kernel.hosts[i].hot.config as usize].protocol_version;
-            self.reencode_tags(slot, attributes)
+        let attributes = if let Some(&last) = self.history.attributes.get(&slot) {
+            let (address, protocol) = (self.host(slot).address, self.config(slot).protocol_version);
+            self.reencode_tags(slot, Attributes { address, protocol, ..last })
         } else {
             self.initial_attributes(slot)
         };
@@ -355,15 +343,14 @@ impl Pool<'_> {
 /// Returns each slot's value for a label as a number (see [`Kernel::zone_labels`]). The result is
 /// empty if the label has fewer than `least` distinct values.
 fn label_numbers(cluster: &Cluster, key: &str, least: usize) -> Vec<u16> {
-    let label = |group: &Group| group.labels.iter().find(|(other, _)| other == key).cloned();
-    let mut names: Vec<_> = cluster.groups.iter().filter_map(label).collect();
+    let mut names: Vec<_> = cluster.groups.iter().filter_map(|group| group.label(key)).collect();
     names.sort_unstable();
     names.dedup();
     if names.len() < least {
         return Vec::new();
     }
     let number = |group: &Group| {
-        let index = label(group).and_then(|name| names.binary_search(&name).ok());
+        let index = group.label(key).and_then(|name| names.binary_search(&name).ok());
         index.map_or(0, |index| index as u16 + 1)
     };
     let of_group = |group: &Group| std::iter::repeat_n(number(group), group.nodes as usize);

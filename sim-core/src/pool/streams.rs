@@ -175,17 +175,12 @@ impl Pool<'_> {
             Flight::Request if self.is_real(slot) => self.request_real(id),
             Flight::Refused(_) | Flight::Reply if self.is_real(slot) => {
                 let message = self.kernel.connections.remove(id).and_then(|c| c.message);
-                let message = message.map(|(message, _)| message);
-                if flight == Flight::Reply {
-                    self.real.outputs.push_back(RealOutput::Reply { token: c.token, message });
-                } else {
-                    if let Some(request) = message {
-                        self.release_message(request);
-                    }
-                    self.real
-                        .outputs
-                        .push_back(RealOutput::Reply { token: c.token, message: None });
+                let mut message = message.map(|(message, _)| message);
+                let reply = message.take_if(|_| flight == Flight::Reply);
+                if let Some(request) = message {
+                    self.release_message(request);
                 }
+                self.real.outputs.push_back(RealOutput::Reply { token: c.token, message: reply });
             }
             Flight::Attempt => match self.kernel.presence_at(slot, c.address) {
                 Presence::Running if self.nodes[slot.index()].is_some() => {

@@ -242,12 +242,6 @@ impl Pool<'_> {
         matches!(self.delegate(slot), Delegate::Serf(_))
     }
 
-    /// Returns the addresses that a starting process joins, if its delegate chooses them instead of
-    /// the timeline.
-    pub(crate) fn delegate_join_addresses(&mut self, slot: Slot) -> Option<Vec<AddressId>> {
-        self.app_join_addresses(slot)
-    }
-
     /// Returns whether every new process on a slot gets a new name, regardless of the timeline.
     pub(crate) fn delegate_renames(&self, slot: Slot) -> bool {
         self.config(slot).app.is_some_and(|app| app.kind == Kind::NetworkDb)

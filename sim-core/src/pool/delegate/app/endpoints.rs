@@ -236,14 +236,15 @@ impl Endpoints {
             let ContainerEndpoint { occurrence, node, .. } = &self.all[&incident.endpoint];
             let count = incident.slots.len() as u64;
             counts[incident.error as usize] += count;
+            let time = incident.until.map(|until| until - incident.from);
+            let sample = Sample::new(trend, incident.from, time);
             outcome.samples.push(Sample {
-                metric: trend,
                 occurrence: occurrence.clone(),
                 subject: node.clone(),
-                observer: String::new(),
-                time: incident.from.since_start(),
-                value: incident.until.map(|until| until - incident.from),
+                ..sample
             });
+            let name =
+                |&slot: &Slot| end.levels.processes.name_at(slot, incident.from, end.cluster);
             outcome.troubles.push(Incident {
                 metric: counter.name.to_owned(),
                 occurrence: occurrence.clone(),
@@ -252,12 +253,7 @@ impl Endpoints {
                 until: incident.until.map(Time::since_start),
                 held: incident.held,
                 count,
-                observers: incident
-                    .slots
-                    .iter()
-                    .take(MAX_LISTED_NAMES)
-                    .map(|&s| end.levels.processes.name_at(s, incident.from, end.cluster))
-                    .collect(),
+                observers: incident.slots.iter().take(MAX_LISTED_NAMES).map(name).collect(),
             });
         }
         counts

@@ -128,7 +128,7 @@ impl SpreadKey for EntryKey {
 }
 
 /// Metric state for a run with non-Serf applications.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct AppMeasures {
     kind: Kind,
     counts: AppCounts,
@@ -161,7 +161,7 @@ pub struct AppMeasures {
 }
 
 /// A notification that is expected because an alert group fired or resolved.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct ExpectedNotification {
     /// The name of the occurrence that fired the alerts.
     occurrence: String,
@@ -213,29 +213,11 @@ impl AppMeasures {
         let configs = &plan.cluster.configs;
         let app_of = |group: &Group| configs[usize::from(group.config)].app;
         let kind = plan.cluster.groups.iter().find_map(app_of)?.kind;
-        let mut has_app = Vec::new();
-        for group in &plan.cluster.groups {
-            let has = app_of(group).is_some();
-            has_app.extend(std::iter::repeat_n(has, group.nodes as usize));
-        }
-        Some(Box::new(Self {
-            kind,
-            counts: AppCounts::default(),
-            spreads: Spreads::default(),
-            endpoints: Endpoints::default(),
-            watched: BTreeMap::new(),
-            numbered: 0,
-            queues: SlotLevels::new(has_app.len(), plan.duration),
-            has_app,
-            stale_instances: BTreeMap::new(),
-            quorum_losses: QuorumLosses::new(plan),
-            unhealthy: BTreeMap::new(),
-            wrong_notifications: Default::default(),
-            stopped_at: BTreeMap::new(),
-            notifications: BTreeMap::new(),
-            samples: Vec::new(),
-            delivered: Vec::new(),
-        }))
+        let has_app: Vec<bool> =
+            plan.cluster.each_slot().map(|(_, g, _)| app_of(g).is_some()).collect();
+        let queues = SlotLevels::new(has_app.len(), plan.duration);
+        let quorum_losses = QuorumLosses::new(plan);
+        Some(Box::new(Self { kind, has_app, queues, quorum_losses, ..Self::default() }))
     }
 
     fn has_app(&self, slot: Slot) -> bool {
@@ -279,7 +261,7 @@ impl AppMeasures {
             until: Some(now),
             held: duration,
             count: 1,
-            observers: vec![cluster.member_name(cluster.hosts[slot.index()].member())],
+            observers: vec![cluster.slot_name(slot)],
             ..Incident::default()
         };
         let incidents = self.unhealthy.entry(member).or_default();
@@ -344,22 +326,13 @@ impl AppMeasures {
             tally.expected += 1;
             tally.record(state);
             if matches!(state, State::Missed) {
-                let incident = notification.incident(
-                    &metrics::NOTIFICATIONS_MISSED,
-                    notification.first_sent,
-                    end,
-                );
+                let sent = notification.first_sent;
+                let incident = notification.incident(&metrics::NOTIFICATIONS_MISSED, sent, end);
                 self.wrong_notifications[0].push(incident);
             }
             if firing && notification.first_sent.is_none() && notification.deadline.is_some() {
-                self.samples.push(Sample {
-                    metric: &metrics::NOTIFICATIONS_TIME,
-                    occurrence: notification.occurrence.clone(),
-                    subject: String::new(),
-                    observer: String::new(),
-                    time: notification.since.since_start(),
-                    value: None,
-                });
+                let never = Sample::new(&metrics::NOTIFICATIONS_TIME, since, None);
+                self.samples.push(Sample { occurrence: notification.occurrence.clone(), ..never });
             }
         }
         tally
@@ -386,12 +359,9 @@ impl AppMeasures {
         }
         let mut sample = |metric, time: Time| {
             self.samples.push(Sample {
-                metric,
                 occurrence: notification.occurrence.clone(),
                 subject: delivered.peer.clone(),
-                observer: String::new(),
-                time: time.since_start(),
-                value: Some(sent.abs_diff(time)),
+                ..Sample::new(metric, time, Some(sent.abs_diff(time)))
             });
         };
         let last_sent = notification.last_sent;
@@ -495,6 +465,7 @@ impl MetricsCollector {
     /// Handles an event emitted by a node's application.
     pub fn on_app_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let Some(app) = self.delegates.app.as_deref_mut() else { return };
+        app.endpoints.on_event(slot, event, cluster.now, &self.reachability);
         let counts = &mut app.counts;
         match *event {
             Event::Learned { entry, via } => {
@@ -519,54 +490,42 @@ impl MetricsCollector {
                 app.stale_instances.entry(member).or_default().push(slot);
             }
             Event::QuorumLost { since, instance } => {
-                let subject = instance.unwrap_or_else(|| cluster.hosts[slot.index()].member());
+                let subject = instance.unwrap_or_else(|| cluster.member(slot));
                 app.quorum_losses.begin(slot, since, subject);
             }
             Event::QuorumLossEnded => app.quorum_losses.end(slot, cluster.now),
             Event::PacketDropped => counts.ring_dropped += 1,
             Event::Notified { group, firing, sent, repeat_interval } => {
-                let peer = cluster.interner.name(cluster.hosts[slot.index()].member()).to_owned();
-                app.delivered.push(DeliveredNotification {
-                    key: (group, firing),
-                    peer,
-                    sent,
-                    repeat_interval,
-                });
+                let peer = cluster.slot_name(slot);
+                let key = (group, firing);
+                app.delivered.push(DeliveredNotification { key, peer, sent, repeat_interval });
             }
-            Event::Notifying { .. }
+            Event::DnsChanged { in_dns: false, .. }
+            | Event::Notifying { .. }
             | Event::LateLogEntry { .. }
             | Event::NotificationTimedOut { .. } => {}
             Event::BulkSyncSent { bytes } => counts.bulk_sync_bytes += u64::from(bytes),
-            Event::DnsChanged { .. }
-            | Event::ContainerGone { .. }
-            | Event::NetworkMembership { .. } => {
-                app.endpoints.on_event(slot, event, cluster.now, &self.reachability);
-                match *event {
-                    Event::DnsChanged { endpoint, in_dns: true } => {
-                        // Endpoints spread by gossip and bulk syncs, not by memberlist's push/pull.
-                        let by_push_pull = false;
-                        for kind in [EntryKind::Endpoint, EntryKind::ExistingEndpoint] {
-                            let key = EntryKey(kind, endpoint);
-                            app.spreads.heard(key, slot, by_push_pull, cluster.now);
-                        }
-                        if app.spreads.has_complete() {
-                            self.record_known_spreads();
-                        }
-                    }
-                    Event::ContainerGone { endpoint } => {
-                        app.container_gone(endpoint, Ending::TimeUp, cluster.now);
-                    }
-                    Event::NetworkMembership { network, left: true } => {
-                        let endpoints = &app.endpoints;
-                        app.spreads
-                            .stopped(slot, cluster.now, |key| endpoints.is_in(key.1, network));
-                        self.record_known_spreads();
-                    }
-                    Event::NetworkMembership { network, left: false } => {
-                        self.expect_existing_endpoints(slot, network, cluster);
-                    }
-                    _ => {}
+            Event::DnsChanged { endpoint, in_dns: true } => {
+                // Endpoints spread by gossip and bulk syncs, not by memberlist's push/pull.
+                let by_push_pull = false;
+                for kind in [EntryKind::Endpoint, EntryKind::ExistingEndpoint] {
+                    let key = EntryKey(kind, endpoint);
+                    app.spreads.heard(key, slot, by_push_pull, cluster.now);
                 }
+                if app.spreads.has_complete() {
+                    self.record_known_spreads();
+                }
+            }
+            Event::ContainerGone { endpoint } => {
+                app.container_gone(endpoint, Ending::TimeUp, cluster.now);
+            }
+            Event::NetworkMembership { network, left: true } => {
+                let endpoints = &app.endpoints;
+                app.spreads.stopped(slot, cluster.now, |key| endpoints.is_in(key.1, network));
+                self.record_known_spreads();
+            }
+            Event::NetworkMembership { network, left: false } => {
+                self.expect_existing_endpoints(slot, network, cluster);
             }
         }
     }
@@ -636,15 +595,12 @@ impl MetricsCollector {
     ) {
         let occurrence = self.occurrence_name(occurrence);
         if let Some(app) = &mut self.delegates.app {
-            let (first_sent, last_sent, sent_twice) = (None, None, false);
             let notification = ExpectedNotification {
                 occurrence,
                 since,
                 deadline,
-                first_sent,
                 silenced,
-                last_sent,
-                sent_twice,
+                ..Default::default()
             };
             app.notifications.insert(key, notification);
         }

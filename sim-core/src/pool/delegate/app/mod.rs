@@ -322,7 +322,7 @@ impl Pool<'_> {
     fn running_slot(&self, member: MemberId) -> Option<Slot> {
         let slot = self.slot_of[member.index()];
         let has_instance = self.app(slot).and_then(App::own_instance).is_some();
-        let runs = has_instance && self.kernel.hosts[slot.index()].member() == member;
+        let runs = has_instance && self.member(slot) == member;
         runs.then_some(slot)
     }
 
@@ -386,7 +386,7 @@ impl Pool<'_> {
         let kind = |&slot: &Slot| self.config(slot).app.map(|app| app.kind);
         let swarm: Vec<Slot> =
             slots.iter().copied().filter(|slot| kind(slot) == Some(Kind::NetworkDb)).collect();
-        let member = |&slot: &Slot| self.kernel.hosts[slot.index()].member();
+        let member = |&slot: &Slot| self.member(slot);
         let members: Vec<_> = swarm.iter().map(member).collect();
         for slot in swarm {
             self.with_app(slot, |node| node.converge_ingress(&members));
@@ -416,12 +416,8 @@ impl Pool<'_> {
         for &slot in slots {
             let key = self.app(slot).and_then(App::own_instance);
             if let Some((app, key)) = self.config(slot).app.zip(key) {
-                instances.push(ring::instance(
-                    key,
-                    app.tokens,
-                    InstanceState::Active,
-                    ring::WALL_START,
-                ));
+                let state = InstanceState::Active;
+                instances.push(ring::instance(key, app.tokens, state, ring::WALL_START));
             }
         }
         for &slot in slots {

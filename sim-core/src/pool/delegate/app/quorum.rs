@@ -24,7 +24,7 @@ struct Loss {
 }
 
 /// The quorum losses of all nodes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct QuorumLosses {
     /// The slots that read the ring without registering in it.
     readers: BTreeSet<Slot>,

@@ -80,8 +80,8 @@ impl Stores {
 
 /// Returns `true` if no node in the plan starts from a snapshot.
 pub fn needs_no_snapshots(plan: &Plan) -> bool {
-    let restarts = plan.timeline.iter().filter_map(|entry| entry.action.restart());
-    !restarts.into_iter().any(|(_, options, _)| options.from_snapshot)
+    let mut restarts = plan.timeline.iter().filter_map(|entry| entry.action.restart());
+    !restarts.any(|(_, options, _)| options.from_snapshot)
 }
 
 /// The common state from which the Serf nodes of a converged cluster are created.
@@ -193,7 +193,7 @@ impl Pool<'_> {
     /// Starts a Serf node that knows only itself and the contents of its snapshot.
     pub(crate) fn create_new_serf(&mut self, slot: Slot, identity: Identity, start: ProcessStart) {
         let Some(config) = self.config(slot).serf else { return };
-        let snapshot = self.take_snapshot(slot);
+        let snapshot = self.take_snapshot(slot).unwrap_or_default();
         self.kernel.delegates.serf.views.start(slot);
         self.create_node(slot, |env| {
             let (node, serf) = Serf::create(env, &config, identity, start, snapshot);
@@ -229,13 +229,9 @@ impl Pool<'_> {
 
     /// Removes and returns the snapshot that the process on a slot starts from. Returns an empty
     /// snapshot if there is none.
-    fn take_snapshot(&mut self, slot: Slot) -> SavedSnapshot {
-        let Some(config) = self.config(slot).serf.filter(|c| c.snapshot) else {
-            return SavedSnapshot::default();
-        };
-        let Some(file) = self.kernel.delegates.serf.snapshot_files.remove(&slot) else {
-            return SavedSnapshot::default();
-        };
+    fn take_snapshot(&mut self, slot: Slot) -> Option<SavedSnapshot> {
+        let config = self.config(slot).serf.filter(|c| c.snapshot)?;
+        let file = self.kernel.delegates.serf.snapshot_files.remove(&slot)?;
         let alive = file.alive(config.rejoin_after_leave);
         let interner = &self.world.interner;
         let names: BTreeMap<&str, MemberId> =
@@ -244,7 +240,7 @@ impl Pool<'_> {
             Some((*names.get(name.as_str())?, AddressId::from_text(address)?))
         };
         let members = alive.iter().filter_map(member).collect();
-        SavedSnapshot { file, members }
+        Some(SavedSnapshot { file, members })
     }
 
     /// Returns the initial attributes of the first process on a slot.

@@ -49,15 +49,7 @@ impl Failed {
 }
 
 fn sample(occurrence: String, time: Time, value: Option<u64>) -> Sample {
-    let (subject, observer) = (String::new(), String::new());
-    Sample {
-        metric: &metrics::RECONNECT_TIME,
-        occurrence,
-        subject,
-        observer,
-        time: time.since_start(),
-        value,
-    }
+    Sample { occurrence, ..Sample::new(&metrics::RECONNECT_TIME, time, value) }
 }
 
 impl Members {

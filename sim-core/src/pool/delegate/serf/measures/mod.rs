@@ -309,7 +309,7 @@ impl MetricsCollector {
         let spread = self.message_deadline(slot, cluster).due;
         let due = [Some(0).filter(|_| param.ack), param.answers_within()];
         let due = due.map(|handling| handling.map(|handling| spread.saturating_add(handling)));
-        let asker = (slot, cluster.hosts[slot.index()].member());
+        let asker = (slot, cluster.member(slot));
         let name = self.occurrence_name(occurrence);
         if let Some(serf) = &mut self.delegates.serf {
             let query = Query::new(name, asker, (ltime, id), &receivers, due, cluster);

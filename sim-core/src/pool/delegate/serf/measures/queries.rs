@@ -228,34 +228,23 @@ impl Queries {
         for mut query in std::mem::take(&mut self.all) {
             query.close(Ending::RunEnded, cluster.now);
             let asker = cluster.member_name(query.asker.1);
-            for (family, metric, answers, missing) in [
-                (
-                    &family::ACKS,
-                    &metrics::QUERY_ACK_TIME,
-                    &query.acks,
-                    &mut counts.query_acks_missing,
-                ),
-                (
-                    &family::RESPONSES,
-                    &metrics::QUERY_RESPONSE_TIME,
-                    &query.responses,
-                    &mut counts.query_responses_missing,
-                ),
+            counts.query_acks_missing += u64::from(query.acks.missing.len());
+            counts.query_responses_missing += u64::from(query.responses.missing.len());
+            for (family, metric, answers) in [
+                (&family::ACKS, &metrics::QUERY_ACK_TIME, &query.acks),
+                (&family::RESPONSES, &metrics::QUERY_RESPONSE_TIME, &query.responses),
             ] {
                 outcome.add_expectations(family, answers.senders.tally());
-                *missing += u64::from(answers.missing.len());
                 let in_time = answers.in_time.iter();
                 let in_time =
                     in_time.map(|&(at, from)| (cluster.member_name(from), Some(at - query.sent)));
                 let name = |&slot| (end.levels.processes.name_at(slot, query.sent, cluster), None);
                 let samples = in_time.chain(answers.absent.iter().map(name));
                 outcome.samples.extend(samples.map(|(subject, value)| Sample {
-                    metric,
                     occurrence: query.occurrence.clone(),
                     subject,
                     observer: asker.clone(),
-                    time: query.sent.since_start(),
-                    value,
+                    ..Sample::new(metric, query.sent, value)
                 }));
             }
             let Answers { in_time, absent, .. } = &query.acks;

@@ -251,10 +251,7 @@ impl Problems {
             out.push_str("\n\n");
         }
         if self.0.len() > MAX_SHOWN {
-            let more = self.0.len() - MAX_SHOWN;
-            out.push_str("... and ");
-            out.push_str(&more.to_string());
-            out.push_str(" more\n");
+            out += &format!("... and {} more\n", self.0.len() - MAX_SHOWN);
         }
         out
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_applications::Config;
+use wavetank_protocol::intern::index_or_push;
 use wavetank_sim_core::{
     Slot,
     plan::{Cluster, Group, Selector, SlotSet, Start},
@@ -236,18 +237,8 @@ fn groups(
     if !fields.has("groups") {
         let nodes = fields.required::<u64>("nodes")?;
         let (meta_bytes, tags) = defaults.metadata.resolve(configs[0].serf.is_some());
-        let group = Group {
-            name: "node".to_owned(),
-            nodes: nodes as u32,
-            names: defaults.names.clone(),
-            labels: Vec::new(),
-            config: 0,
-            meta_bytes,
-            tags,
-            stopped: false,
-            real: None,
-        };
-        let groups = vec![group];
+        let (name, nodes, names) = ("node".to_owned(), nodes as u32, defaults.names.clone());
+        let groups = vec![Group { name, nodes, names, meta_bytes, tags, ..Group::default() }];
         check_names(&groups, &[list.item(0, list.node).with_span(fields.whole.span)])?;
         return Some(groups);
     }
@@ -313,10 +304,7 @@ fn group(
     let mut config = 0;
     if has_config || !patch.resolved.is_empty() {
         let own = patch.apply_to(&configs[0]);
-        config = configs.iter().position(|config| *config == own).unwrap_or(configs.len());
-        if config == configs.len() {
-            configs.push(own);
-        }
+        config = index_or_push(configs, own);
         fields.put("config", ResolvedValue::Map(patch.resolved));
     }
     let resolved = fields.close();

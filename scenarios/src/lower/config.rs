@@ -3,6 +3,7 @@
 use wavetank_applications::Config;
 use wavetank_protocol::{
     Compat, Encryption, Label, Lifeguard, ProbeScaling, Quirks, bounds::MAX_LABEL_BYTES,
+    intern::index_or_push,
 };
 
 use crate::{
@@ -294,11 +295,7 @@ fn label(value: &Value<'_>) -> Option<(Label, String)> {
         let label = format!("{} bytes", text.len());
         return value.reject("label is longer than 255 bytes", label);
     }
-    let mut labels = value.cx.labels.borrow_mut();
-    let id = labels.iter().position(|l| *l == text).unwrap_or(labels.len());
-    if id == labels.len() {
-        labels.push(text.clone());
-    }
+    let id = index_or_push(&mut value.cx.labels.borrow_mut(), text.clone());
     Some((Label { id: u16::try_from(id).ok()?, len: text.len() as u8 }, text))
 }
 

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use wavetank_applications::consul::{Config, Product, Version};
-use wavetank_protocol::{Nanos, time::MILLISECOND};
+use wavetank_protocol::{Nanos, intern::index_or_push, time::MILLISECOND};
 use wavetank_sim_core::{
     Slot,
     plan::{Applications, Cluster, Servers, SlotSet},
@@ -196,11 +196,7 @@ fn gossip_configs(cluster: &mut Cluster) -> Vec<u16> {
     let variant = |index: usize| {
         let mut config = cluster.configs[index].clone();
         config.serf.iter_mut().for_each(|serf| serf.enable_name_conflict_resolution = false);
-        let known = cluster.configs.iter().position(|other| *other == config);
-        known.unwrap_or_else(|| {
-            cluster.configs.push(config);
-            cluster.configs.len() - 1
-        }) as u16
+        index_or_push(&mut cluster.configs, config) as u16
     };
     let groups = cluster.groups.iter().map(|group| usize::from(group.config)).max();
     (0..=groups.unwrap_or(0)).map(variant).collect()

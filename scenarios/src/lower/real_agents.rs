@@ -89,15 +89,5 @@ fn agent(value: &Value<'_>) -> Option<(Group, ResolvedValue)> {
 
 fn group(real: RealNames, nodes: u32, names: String, labels: Vec<(String, String)>) -> Group {
     let (name, real) = (GROUP_NAME.to_owned(), Some(real));
-    Group {
-        name,
-        nodes,
-        names,
-        labels,
-        config: 0,
-        meta_bytes: 0,
-        tags: Vec::new(),
-        stopped: true,
-        real,
-    }
+    Group { name, nodes, names, labels, stopped: true, real, ..Group::default() }
 }

@@ -471,10 +471,7 @@ fn pick(value: &Value<'_>) -> Option<(Pick, ResolvedValue)> {
 
 /// Returns the group's name for the key `group`, and otherwise the value of the label `key`.
 fn label_of<'g>(group: &'g Group, key: &str) -> Option<&'g str> {
-    if key == "group" {
-        return Some(&group.name);
-    }
-    group.labels.iter().find(|(label, _)| label == key).map(|(_, value)| value.as_str())
+    if key == "group" { Some(&group.name) } else { group.label(key) }
 }
 
 /// Returns the index of the named node in a group. Indices are zero-padded to the width of the

@@ -28,6 +28,9 @@ const TRADE_OFF: f64 = 1.05;
 /// The factor that stands for a change from zero when there are no events to count.
 const FROM_ZERO: f64 = 1000.0;
 
+/// The longest label that leaves room for a comparison's intervals in 80 columns.
+const MAX_LABEL: usize = 28;
+
 /// When the scorecard has a row.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shown {
@@ -123,7 +126,7 @@ pub fn statistics(reports: &[&Report]) -> Vec<Statistic> {
         let occurred = reports.iter().any(|report| report.occurrences(metric) > 0);
         let is_trend = metric.kind == MetricKind::Trend;
         let needs_row = if is_trend {
-            reports.iter().any(|report| report.metrics.contains_key(metric.name))
+            reports.iter().any(|report| report.has(metric))
                 && statistics.iter().all(|statistic| statistic.metric.topic != metric.topic)
         } else {
             occurred && statistics.iter().all(|statistic| statistic.metric != metric)
@@ -181,7 +184,12 @@ pub fn label(statistic: &Statistic) -> String {
         None if statistic.metric.is_problem()
             && *statistic == Statistic::default_for(statistic.metric) =>
         {
-            capitalized(statistic.metric.noun)
+            let (noun, short) = (statistic.metric.noun, statistic.metric.problem().label);
+            capitalized(if noun.len() > MAX_LABEL && short.len() < noun.len() {
+                short
+            } else {
+                noun
+            })
         }
         None => capitalized(&full_name(statistic)),
     }
@@ -206,6 +214,8 @@ pub struct Change {
     pub values: [Option<f64>; 2],
     /// The number of events behind each value, if the metric counts events.
     pub events: Option<[u64; 2]>,
+    /// The numbers of missing samples and of all samples on each side, if the metric is a trend.
+    pub missing: Option<[[u64; 2]; 2]>,
     /// Whether the second value shows a problem, and the first has no data.
     pub is_new_problem: bool,
 }
@@ -220,17 +230,24 @@ impl Change {
         let is_new_problem = values[0].is_none()
             && reports[1].occurrences(statistic.metric) > 0
             && (statistic.metric.kind != MetricKind::Trend || values[1] == Some(f64::INFINITY));
-        Self { statistic, values, events, is_new_problem }
+        let missing = reports.map(|r| r.view(statistic.metric)).map(|v| [v.missing(), v.count()]);
+        let missing = (statistic.metric.kind == MetricKind::Trend).then_some(missing);
+        Self { statistic, values, events, missing, is_new_problem }
     }
 
     /// Returns how many times worse the metric became. A factor below 1 is an improvement.
     ///
-    /// "Never", a loss of data and a new problem are infinitely worse. Going from no events to `n`
-    /// counts as a factor of `n + 1`.
+    /// "Never" and a loss of data are infinitely worse. Going from no events, or from no data, to `n`
+    /// counts as a factor of `n + 1`. If both values are "never", the fractions of missing samples
+    /// are compared.
     pub fn factor(&self) -> f64 {
         let [a, b] = self.values.map(|value| value.unwrap_or(f64::INFINITY));
         if self.is_new_problem {
-            return f64::INFINITY;
+            return self.events.map_or(f64::INFINITY, |[_, after]| (after + 1) as f64);
+        }
+        if let Some(sides) = self.missing_if_never() {
+            let [a, b] = sides.map(|[missing, all]| (missing + 1) as f64 / (all + 1) as f64);
+            return b / a;
         }
         if a == b || self.values[0].is_none() {
             return 1.0;
@@ -245,6 +262,10 @@ impl Change {
             None => 1.0 / FROM_ZERO,
         };
         if self.statistic.more_is_better() { 1.0 / ratio } else { ratio }
+    }
+
+    fn missing_if_never(&self) -> Option<[[u64; 2]; 2]> {
+        self.missing.filter(|_| self.values == [Some(f64::INFINITY); 2])
     }
 
     /// Returns whether the metric became worse by enough to mention.
@@ -262,7 +283,10 @@ impl Change {
 
     /// Describes the change, as in `slower failure detection (9.4s → 14.1s)`.
     pub fn describe(&self) -> String {
-        let [a, b] = self.values.map(|value| format(&self.statistic, value));
+        let [a, b] = match self.missing_if_never() {
+            Some(sides) => sides.map(|[missing, all]| format!("never in {missing} of {all}")),
+            None => self.values.map(|value| format(&self.statistic, value)),
+        };
         let grows = (self.factor() > 1.0) != self.statistic.more_is_better();
         format!("{} ({a} → {b})", comparative(&self.statistic, grows))
     }
@@ -281,7 +305,7 @@ pub fn ratio(ratio: f64) -> String {
 }
 
 /// Returns a metric's name with the word for its direction, such as `fewer false positives`.
-pub(crate) fn comparative(statistic: &Statistic, grows: bool) -> String {
+fn comparative(statistic: &Statistic, grows: bool) -> String {
     let noun = noun(statistic);
     let words = match statistic.metric.kind {
         _ if statistic.unit() != statistic.metric.unit => ["fewer", "more"],
@@ -351,12 +375,13 @@ mod tests {
             ("heal:med", [Some(2.0), never], None, f64::INFINITY),
             ("heal:med", [Some(2.0), None], None, f64::INFINITY),
             ("heal:med", [never, Some(1e12)], None, 0.0),
-            ("heal:med", [never, never], None, 1.0),
+            ("heal:med", [never, never], None, 3.0),
             ("missed:rate", [Some(0.0), Some(0.1)], Some([0, 4]), 5.0),
             ("query.acks:rate", [Some(4.0), Some(1.0)], Some([4, 1]), 4.0),
         ] {
             let statistic = Statistic::parse(statistic).expect("the metric is valid");
-            let change = Change { statistic, values, events, is_new_problem: false };
+            let missing = Some([[9, 39], [29, 39]]);
+            let change = Change { statistic, values, events, missing, is_new_problem: false };
             assert_eq!(change.factor(), factor, "{statistic} {values:?}");
         }
     }

@@ -16,7 +16,7 @@ cluster:
   preset: memberlist-lan
   nodes: 30
   config:
-    suspicion_mult: 6                # 3 fails post_partition_false_positives.records
+    suspicion_mult: 6                # 3 fails post_partition.records
     suspicion_max_timeout_mult: 12   # covers two rounds of 30 probes; 1 fails
 network:
   latency: {distribution: lognormal, median: 500us, p99: 3ms}
@@ -24,4 +24,4 @@ timeline:
   - {at: 10s, for: 5s, id: outage, loss: {probability: 100%, nodes: {pick: 1}}}
 thresholds:
   # Post-partition false positives. The limit is about one observer per ten outages.
-  post_partition_false_positives.records: ["rate < 0.07"]
+  post_partition.records: ["rate < 0.07"]

@@ -132,7 +132,6 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
     answers.extend(times::query(report));
     answers.extend([
         key_operations(report),
-        quit_agents(report),
         refused_joins(report),
         failed_joins(report),
         troubles::answer(report, &metrics::MERGES_REFUSED),
@@ -202,17 +201,6 @@ fn key_operations(report: &Report) -> Answer<'_> {
     };
     let answer = Answer::counted(&metrics::KEYS_FAILED, failed, text);
     if failed == 0 { Answer { tone: Tone::Good, ..answer } } else { answer }
-}
-
-/// Reports agents that shut down because another address held their name.
-fn quit_agents(report: &Report) -> Answer<'_> {
-    let quits = performed(report, "quit");
-    if quits == 0 {
-        return Answer::default();
-    }
-    let text = format!("{} (an agent lost a name conflict vote and quit)", number(quits));
-    Answer::new("Agent shutdowns", Some(&metrics::NAME_CONFLICTS), text)
-        .with_problem(quits, "agent shutdown")
 }
 
 /// Reports nodes that could not get the name or address that a `join` event asked for.

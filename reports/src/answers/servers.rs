@@ -1,7 +1,7 @@
 //! Results for Consul and Nomad servers: write availability, leadership and Nomad clients.
 
 use wavetank_sim_core::{
-    metrics::{self, Precondition},
+    metrics::{self},
     outcome::Unit,
 };
 
@@ -43,11 +43,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let [mean, min] = [tolerance.mean, tolerance.min].map(|level| brief(level, Unit::Count));
     let text = format!("{mean} servers on average, minimum {min}");
     answers.push(Answer::new("Failure tolerance", Some(&metrics::RAFT_FAILURE_TOLERANCE), text));
-    if report
-        .runs
-        .iter()
-        .any(|run| run.preconditions.contains(Precondition::SeparateClusters.name()))
-    {
+    if report.has(&metrics::WAN_DETECTION) {
         answers.push(
             Timing::new(&metrics::WAN_DETECTION, "crash", "all servers mark it dead")
                 .answer(report),

@@ -115,8 +115,8 @@ pub struct Comparison {
     #[serde(skip)]
     lost: Vec<Statistic>,
     /// The problems of B that have no counterpart in A, such as `3 WAN false positives`.
-    #[serde(skip)]
-    new_problems: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub new_problems: Vec<String>,
     /// Whether runs of either side are missing or ended early.
     #[serde(skip)]
     is_unfinished: bool,
@@ -376,7 +376,13 @@ impl StatisticComparison {
     pub fn change(&self) -> Change {
         let values = [self.a, self.b].map(|value| Some(value.unwrap_or(f64::INFINITY)));
         let events = self.events.map(|sides| sides.map(|s| s.0));
-        Change { statistic: self.spec, values, events, is_new_problem: false }
+        Change {
+            statistic: self.spec,
+            values,
+            events,
+            missing: self.missing,
+            is_new_problem: false,
+        }
     }
 }
 

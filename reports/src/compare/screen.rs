@@ -148,6 +148,9 @@ pub(super) fn table(c: &Comparison) -> Table {
             Verdict::Equal => ("equal", Tone::Plain),
             Verdict::None if row.is_regression() => ("? possibly worse", Tone::Bad),
             Verdict::None if row.is_improvement() => ("? possibly better", Tone::Plain),
+            Verdict::None if row.adjusted_p_value <= super::SIGNIFICANCE => {
+                ("below margin", Tone::Plain)
+            }
             Verdict::None => ("not significant", Tone::Plain),
         };
         let mut change = row.change().relative();

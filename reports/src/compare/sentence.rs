@@ -69,23 +69,19 @@ impl StatisticComparison {
     /// Describes the difference, as in `possibly slower failure detection (9.4s → 14.1s)`.
     fn clause(&self) -> String {
         let doubt = if self.is_undecided { "possibly " } else { "" };
-        match (self.a, self.b, self.missing) {
-            (None, None, Some([[a, of_a], [b, of_b]])) => {
-                let what = scorecard::comparative(&self.spec, self.direction > 0.0);
-                format!("{what} (never in {a} of {of_a} → never in {b} of {of_b})")
-            }
-            _ => format!("{doubt}{}", self.change().describe()),
-        }
+        format!("{doubt}{}", self.change().describe())
     }
 }
 
 /// Returns the tone and the conclusion, without a final period. It names the largest regression
-/// first, and then the largest improvement.
+/// first, and then the largest improvement, preferring a confirmed one.
 pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     let mut rows = c.rows();
     rows.sort_by(|a, b| b.change().factor().total_cmp(&a.change().factor()));
     let worse: Vec<_> = rows.iter().copied().filter(|row| row.is_regression()).collect();
-    let better: Vec<_> = rows.iter().copied().rev().filter(|row| row.is_improvement()).collect();
+    let mut better: Vec<_> =
+        rows.iter().copied().rev().filter(|row| row.is_improvement()).collect();
+    better.sort_by_key(|row| row.is_undecided);
     let list = |rows: &[&StatisticComparison], noun: &str| {
         let first = rows.first()?.clause();
         Some(match rows.len() - 1 {

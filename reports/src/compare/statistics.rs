@@ -23,7 +23,7 @@ pub fn default_statistics(a: &Report, b: &Report) -> Vec<Statistic> {
         metric.aggregates.iter().map(move |&aggregate| Statistic { metric, aggregate })
     };
     let mut statistics: Vec<Statistic> = METRICS.iter().flat_map(declared).collect();
-    statistics.retain(|f| is_informative(f.metric, a, b) && has(a, f.metric) && has(b, f.metric));
+    statistics.retain(|f| is_informative(f.metric, a, b) && a.has(f.metric) && b.has(f.metric));
     for statistic in scorecard::statistics(&[a, b]) {
         if !statistics.contains(&statistic) {
             statistics.push(statistic);
@@ -36,7 +36,8 @@ pub fn default_statistics(a: &Report, b: &Report) -> Vec<Statistic> {
             MetricKind::Counter => Statistic::default_for(metric),
             _ => Statistic { metric, aggregate: canonical(threshold.aggregate) },
         };
-        if !statistics.contains(&statistic) && has(a, metric) && has(b, metric) {
+        let is_measured = [a, b].iter().all(|side| side.metrics.contains_key(metric.name));
+        if !statistics.contains(&statistic) && is_measured {
             statistics.push(statistic);
         }
     }
@@ -72,10 +73,6 @@ fn is_informative(metric: &'static Metric, a: &Report, b: &Report) -> bool {
         || scorecard::lists_zero(metric)
             && [a, b].iter().any(|side| side.view(metric).why_no_data().is_none())
         || [a, b].iter().any(has_events)
-}
-
-fn has(report: &Report, metric: &Metric) -> bool {
-    report.metrics.contains_key(metric.name)
 }
 
 /// Returns the requested metrics, plus the metrics that the conditions refer to.

@@ -80,6 +80,7 @@ impl Comparison {
             let [a, b] = [row.a, row.b].map(|v| words::value(row, v));
             format!("{} regressed from {a} to {b}: {}", row.statistic, words::difference(row))
         });
+        let worse = worse.chain(self.new_problems.iter().map(|p| format!("only in B: {p}")));
         let (mut out, mut more) = (String::new(), Vec::new());
         for (level, mut texts) in [("error", broken), ("warning", worse.collect::<Vec<String>>())] {
             more.extend(texts.split_off(texts.len().min(MAX_ANNOTATIONS)));

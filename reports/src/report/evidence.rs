@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_zero_is_data_only_if_its_precondition_occurred() {
-        for &metric in METRICS.iter() {
+        for &metric in METRICS.iter().filter(|metric| metric.kind == MetricKind::Counter) {
             let Some(needed) = metric.precondition else { continue };
             assert_eq!(failure(metric, |_| ()), Some(format!("no data: {}", needed.unmet())));
             assert_eq!(failure(metric, |run| run.add_precondition(needed, true)), None);

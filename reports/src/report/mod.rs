@@ -389,12 +389,15 @@ pub struct RunWithCurves {
 }
 
 impl RunWithCurves {
-    /// Pools the dissemination curves and removes the other details: timeline events (except an
-    /// early end), incidents and view histories. Metrics and verdicts are unaffected.
+    /// Pools the dissemination curves and removes the other details: timeline events that went
+    /// as planned, incidents and view histories. Metrics, problems and verdicts are unaffected.
     pub fn without_details(self) -> Run {
         let delays = Delays::new(self.curves.iter().map(|(name, curve)| (name.as_str(), curve)));
-        let happened = self.run.happened.into_iter().filter(build::is_early_end).collect();
-        let (troubles, status_timelines, unlisted) = Default::default();
+        let is_kept =
+            |event: &PerformedEntry| build::is_early_end(event) || event.action == "refused";
+        let happened = self.run.happened.into_iter().filter(is_kept).collect();
+        let unlisted = Unlisted { absent: self.run.unlisted.absent, ..Unlisted::default() };
+        let (troubles, status_timelines) = Default::default();
         Run { happened, troubles, status_timelines, unlisted, delays, ..self.run }
     }
 }

@@ -1,6 +1,9 @@
 //! Decides whether a problem occurred. Summaries, comparisons, sweeps and searches all ask here.
 
-use wavetank_sim_core::metrics::{self, Metric};
+use wavetank_sim_core::{
+    metrics::{self, Metric},
+    outcome::MetricKind,
+};
 
 use super::{Report, Summary};
 
@@ -17,10 +20,19 @@ pub(crate) const FLAPPING_INPUTS: [&Metric; 4] = [
 ];
 
 impl Report {
+    /// Returns whether the report has a metric that matters in its scenario. For example, a single
+    /// datacenter has a WAN pool, but nothing depends on how fast that pool detects a crash.
+    pub(crate) fn has(&self, metric: &Metric) -> bool {
+        let needed = metric.precondition.filter(|_| metric.kind == MetricKind::Trend);
+        self.metrics.contains_key(metric.name)
+            && needed
+                .is_none_or(|p| self.runs.iter().any(|run| run.preconditions.contains(p.name())))
+    }
+
     /// Returns how often a metric went wrong: the value of a counter, or the number of samples that
     /// never completed. The result is 0 unless the metric's role is `Problem`.
     pub fn occurrences(&self, metric: &Metric) -> u64 {
-        match self.metrics.get(metric.name).filter(|_| metric.is_problem()) {
+        match self.metrics.get(metric.name).filter(|_| metric.is_problem() && self.has(metric)) {
             None => 0,
             Some(Summary::Trend(trend)) => trend.missing,
             Some(Summary::Counter(_))

@@ -38,8 +38,9 @@ impl Statistic {
     ///
     /// ```
     /// use wavetank_reports::Statistic;
-    /// assert_eq!(Statistic::parse("detection.all:p99").unwrap().to_string(),
-    /// "detection.all:p(99)"); assert!(Statistic::parse("detection.all:rate").is_err());
+    /// let statistic = Statistic::parse("detection.all:p99").unwrap();
+    /// assert_eq!(statistic.to_string(), "detection.all:p(99)");
+    /// assert!(Statistic::parse("detection.all:rate").is_err());
     /// ```
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();

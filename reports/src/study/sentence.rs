@@ -113,6 +113,8 @@ fn warnings(summary: &StudySummary<'_>) -> Vec<String> {
             .map(|at| format!("views never converged {at}")),
         at(&|r| has(r, &metrics::PARTITION_DEATHS))
             .map(|at| format!("partition deaths {at} are not counted as false positives")),
+        at(&|r| r.runs.iter().any(|run| !run.unlisted.absent.is_empty()))
+            .map(|at| format!("timeline events were skipped {at}")),
     ];
     let tallies = summary.threshold_tallies();
     let mut metrics: Vec<&str> = tallies.iter().map(|tally| tally.metric).collect();

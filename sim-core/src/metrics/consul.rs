@@ -18,7 +18,8 @@ metrics! {
     CLIENTS_DETECTION "clients.detection" { Trend Nanoseconds ClientDetection Lower [Median] [] None
         Problem(Unlisted "Client detection" "undetected client" "never marked down")
         "client detection time" "time from stopping a Nomad client until it is marked down" }
-    WAN_DETECTION "wan.detection" { Trend Nanoseconds WanDetection Lower [Median] [] None
+    WAN_DETECTION "wan.detection" {
+        Trend Nanoseconds WanDetection Lower [Median] [] Some(SeparateClusters)
         Problem(Unlisted "WAN detection" "undetected WAN crash" "never detected in the WAN pool")
         "WAN failure detection"
         "time from a server's crash until all servers in the WAN pool mark it dead" }

@@ -91,7 +91,7 @@ counters! {
         Counter(PerNodeHour) Count FalsePositives Lower [] [] None Outcome
         "false positives between healthy nodes"
         "false-positive records where both the node and the observer were healthy" }
-    post_partition: POST_PARTITION_FALSE_POSITIVES "post_partition_false_positives.records" {
+    post_partition: POST_PARTITION_FALSE_POSITIVES "post_partition.records" {
         Counter(PerNodeHour) Count PostPartition Lower [Rate] [] None
         Problem(PerObserver "Post-partition" "post-partition false positive"
             "false positives after a partition or restart")
@@ -140,6 +140,11 @@ counters! {
         Problem(PerObserver "Name conflicts" "name conflict"
             "alive message rejected: name in use at another address")
         "name conflicts" "alive messages rejected because the name is in use at another address" }
+    agent_shutdowns: AGENT_SHUTDOWNS "agent_shutdowns" {
+        Counter(Total) Count NameConflicts Lower [Count] [] None
+        Problem(Unlisted "Agent shutdowns" "agent shutdown"
+            "an agent lost a name conflict vote and quit")
+        "agent shutdowns" "Serf agents that quit after losing a name conflict vote" }
     probes_sent: PROBES_SENT "probes.sent" {
         Counter(PerNodeHour) Count Probes Lower [] [] None Diagnostic
         "probes" "probes started" }

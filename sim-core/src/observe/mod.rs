@@ -511,6 +511,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Records that the process on a slot quit after losing a name conflict vote. All such
     /// processes share one entry, which has the time of the first.
     pub fn record_quit(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
+        self.counts.agent_shutdowns += 1;
         self.add_to_shared_entry("lost votes", "quit", slot, cluster);
     }
 

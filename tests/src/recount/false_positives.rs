@@ -10,7 +10,7 @@ type Pair = (String, String);
 
 /// Metrics with incidents.
 const FALSE: &str = "false_positives.episodes";
-const POST_PARTITION: &str = "post_partition_false_positives.records";
+const POST_PARTITION: &str = "post_partition.records";
 const PARTITION: &str = "partition_deaths";
 
 /// The state needed to classify false positives.

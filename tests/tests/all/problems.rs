@@ -5,7 +5,9 @@ use wavetank::{
     Scenario,
     compare::{CompareOptions, Comparison},
     reports::{
-        Report, ScenarioInfo, answers, scorecard,
+        Report, ScenarioInfo, answers,
+        report::RunWithCurves,
+        scorecard,
         study::{Study, StudyPoint},
         terminal::Tone,
     },
@@ -184,4 +186,44 @@ timeline:
         "{}",
         comparison.summary
     );
+}
+
+/// Compares two variants of a scenario as `wavetank compare` does, from runs without details.
+fn compare_variants(text: &str, path: &str, values: [&str; 2]) -> Comparison {
+    let [a, b] = values.map(|value| {
+        let scenario = Scenario::parse(&format!("version: 1\nname: a\nseeds: 8\n{text}")).unwrap();
+        let mut report = Report::clone(&scenario.set(path, value).run().unwrap());
+        let slim = |run| RunWithCurves { run, curves: Vec::new() }.without_details();
+        report.runs = report.runs.into_iter().map(slim).collect();
+        report
+    });
+    compare(&a, &b)
+}
+
+const SERVERS: &str = "cluster: {preset: consul-lan, nodes: 3, consul: {servers: 3, writers: 0}}";
+
+#[test]
+fn a_skipped_event_is_a_new_problem() {
+    let timeline = "[{at: 2s, crash: leader}, {at: 9s, id: b, for: 1s, pause: leader}]";
+    let text = format!("duration: 30s\n{SERVERS}\ntimeline: {timeline}");
+    let comparison = compare_variants(&text, "timeline.b.at", ["25s", "4s"]);
+    assert_eq!(comparison.new_problems, ["1 skipped timeline event"]);
+    assert!(comparison.github().contains("compare::only in B: 1 skipped"));
+}
+
+#[test]
+fn a_single_datacenter_has_no_wan_problem() {
+    let text = format!("duration: 1m\n{SERVERS}\ntimeline: [{{at: 2s, crash: node-2}}]");
+    let summary = compare_variants(&text, "duration", ["55s", "30s"]).summary;
+    assert!(!summary.contains("WAN"), "{summary}");
+}
+
+#[test]
+fn an_agent_shutdown_is_a_regression() {
+    let text = "duration: 1m
+cluster: {preset: serf-lan, groups: [{name: a, nodes: 5}, {name: b, nodes: 1, start: stopped}]}
+timeline: [{at: 5s, join: {nodes: b-0, name_of: a-3}}]";
+    let path = "cluster.config.enable_name_conflict_resolution";
+    let summary = compare_variants(text, path, ["false", "true"]).summary;
+    assert!(summary.contains("more agent shutdowns (0 → 8)"), "{summary}");
 }

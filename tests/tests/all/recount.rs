@@ -31,7 +31,7 @@ const COUNTERS: usize = 92;
 /// `query.missed`.
 const INCIDENTS: [&str; 11] = [
     "false_positives.episodes",
-    "post_partition_false_positives.records",
+    "post_partition.records",
     "partition_deaths",
     "foreign_members",
     "missed",

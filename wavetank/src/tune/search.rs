@@ -450,6 +450,8 @@ impl<'a> Search<'a> {
         // Only the main rows must keep their data. The others may vanish along with their problem.
         let mut problems = scorecard::statistics(&[&a, &b]);
         problems.retain(|f| scorecard::position(f).is_none() && f.value(&b).is_some());
+        // The search seeds are too few to tell whether an existing problem has become more frequent.
+        problems.retain(|f| seeds == Seeds::Fresh || a.occurrences(f.metric) == 0);
         let statistics =
             scorecard::all().chain(problems).filter(is_guarded).flat_map(with_margin).flatten();
         let mut changes: Vec<Change> =

@@ -21,7 +21,7 @@ fn counts(report: &ScenarioReport) -> [u64; 5] {
         report.metric("false_positives.episodes").count(),
         report.metric("false_positives.records").count(),
         report.metric("false_positives.records.unimpaired").count(),
-        report.metric("post_partition_false_positives.records").count(),
+        report.metric("post_partition.records").count(),
         report.metric("heal").samples().iter().filter(|s| s.value.is_some()).count() as u64,
     ]
 }

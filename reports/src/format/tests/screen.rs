@@ -496,7 +496,7 @@ fn excused_and_pending_counts_appear_in_every_summary() {
 /// The metrics that list individual incidents.
 const TROUBLES: [&str; 7] = [
     "false_positives.episodes",
-    "post_partition_false_positives.records",
+    "post_partition.records",
     "missed",
     "event.missed",
     "left_as_failed",

@@ -20,6 +20,7 @@ use wavetank::{
         vocabulary::noun,
     },
     sim_core::outcome::Unit,
+    sim_core::threshold::Aggregate,
     tune::{Choice, EndReason, MIN_GAIN, Status, ThresholdResult, TuneResult},
 };
 
@@ -198,7 +199,10 @@ impl Answer<'_> {
             }
         };
         text.extend(worst.map(|change| format!("; largest trade-off: {}", change.describe())));
-        text.extend(never.map(|statistic| format!("; {} never completes", noun(&statistic))));
+        text.extend(never.map(|statistic| match statistic.aggregate {
+            Aggregate::Max => format!("; {} does not always complete", statistic.metric.noun),
+            _ => format!("; {} never completes", noun(&statistic)),
+        }));
         if tuned.current.status == Status::Failed {
             text += "; the current settings fail a threshold";
         }

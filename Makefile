@@ -40,7 +40,7 @@ check: lint ## Run the lints and the fast tests
 bless: build ## Update all expected output after an intended change
 	BLESS=1 UPDATE_EXPECT=1 $(CARGO) test --workspace --lib --quiet -- format::tests
 	BLESS=1 $(CARGO) test --workspace --test golden --quiet
-	BLESS=1 $(CARGO) test --workspace --test all --quiet -- $(GOLDEN_TESTS)
+	BLESS=1 $(CARGO) test --workspace --lib --test all --quiet -- $(GOLDEN_TESTS)
 	$(MAKE) documents BLESS=1
 
 ##@ Code

@@ -16,6 +16,7 @@ pub fn refuse_debug_builds() {
 
 pub mod floor;
 pub mod foca_cluster;
+pub mod lines;
 pub mod measure;
 pub mod report;
 pub mod search;

@@ -13,14 +13,12 @@ use wavetank::{
         member::{MemberId, MemberStateId},
         time::{SECOND, Time},
     },
-    reports::{
-        plots::{ConvergenceFormula, LabelledAxis, Line, Lines},
-        units::brief,
-    },
+    reports::{plots::ConvergenceFormula, units::brief},
     sim_core::{cluster::Simulation, outcome::Unit, views::Views},
 };
 use wavetank_benches::{
     floor::Floor,
+    lines::{LabelledAxis, Line, Lines},
     measure::{self, Effort},
     simulator::{self, Wavetank},
 };

@@ -1,5 +1,6 @@
 //! Replay data for the browser: each node's view and the messages it has received, over time.
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::Serialize;
 use wavetank_sim_core::consul::LOCK_STATES;
 
@@ -188,25 +189,10 @@ impl Varints {
         self.0.push(number as u8);
     }
 
-    /// Returns the buffer as base64.
+    /// Returns the buffer as base64, for JavaScript's `atob`.
     pub fn text(&self) -> String {
-        base64(&self.0)
+        STANDARD.encode(&self.0)
     }
-}
-
-/// Encodes bytes as base64 for JavaScript's `atob`.
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for three in bytes.chunks(3) {
-        let bits = three.iter().fold(0, |bits, &byte| bits << 8 | usize::from(byte));
-        let bits = bits << (8 * (3 - three.len()));
-        for digit in 0..4 {
-            let symbol = ALPHABET[bits >> (18 - 6 * digit) & 63];
-            text.push(if digit > three.len() { '=' } else { char::from(symbol) });
-        }
-    }
-    text
 }
 
 #[cfg(test)]
@@ -218,7 +204,7 @@ mod tests {
         for (bytes, text) in
             [("", ""), ("a", "YQ=="), ("ab", "YWI="), ("abc", "YWJj"), ("\0ÿ?~", "AMO/P34=")]
         {
-            assert_eq!(base64(bytes.as_bytes()), text);
+            assert_eq!(Varints(bytes.into()).text(), text);
         }
         let mut varints = Varints::default();
         for number in [0, 127, 128, 300] {

@@ -25,6 +25,7 @@ pub(crate) enum KeyDefault {
     /// The key is required. Contains an example value for error messages.
     Required(&'static str),
     /// A description of a default that depends on other keys.
+    #[cfg_attr(not(test), allow(dead_code, reason = "tests generate the reference"))]
     Described(&'static str),
 }
 

@@ -27,6 +27,8 @@ mod overrides;
 pub mod presets;
 mod problem;
 mod read;
+#[cfg(test)]
+#[path = "tests/reference.rs"]
 mod reference;
 mod release;
 mod resolved;
@@ -48,7 +50,6 @@ pub use lower::{
 pub use overrides::{Overrides, server_setting, server_setting_maximum};
 pub use problem::{Problem, Problems, Severity, SourceMap, SourceSpan};
 pub use read::FileReader;
-pub use reference::reference_table;
 pub use release::Release;
 pub use schema::schema;
 pub use secrets::is_secret;

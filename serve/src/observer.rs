@@ -177,25 +177,7 @@ impl Observer {
         agent.is_suspected &= matches!(new, Status::Suspect | Status::Dead);
         Some(format!("{} {change}", record.name.escape_debug()))
     }
-}
 
-impl Watch for Observer {
-    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
-        let text = match event {
-            watch::Event::Swim(event) => return self.on_swim(context, event),
-            watch::Event::Script { entry, action, slots } => match slots.len() {
-                0 => format!("{entry}: {action}"),
-                1 => format!("{entry}: {action} (1 node)"),
-                nodes => format!("{entry}: {action} ({nodes} nodes)"),
-            },
-            watch::Event::ScriptEnded { entry } => format!("{entry} ended"),
-            _ => return,
-        };
-        self.notices.push(Notice::Event(context.now.since_start(), text));
-    }
-}
-
-impl Observer {
     fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
         let Event::StateChanged { member, old, new, .. } = *event else { return };
         let Some(&slot) = self.slots.get(&member) else { return };
@@ -212,5 +194,21 @@ impl Observer {
             let change = self.change(slot, now, (new.incarnation, new.status));
             self.notices.extend(change.map(|text| Notice::Event(now, text)));
         }
+    }
+}
+
+impl Watch for Observer {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let text = match event {
+            watch::Event::Swim(event) => return self.on_swim(context, event),
+            watch::Event::Script { entry, action, slots } => match slots.len() {
+                0 => format!("{entry}: {action}"),
+                1 => format!("{entry}: {action} (1 node)"),
+                nodes => format!("{entry}: {action} ({nodes} nodes)"),
+            },
+            watch::Event::ScriptEnded { entry } => format!("{entry} ended"),
+            _ => return,
+        };
+        self.notices.push(Notice::Event(context.now.since_start(), text));
     }
 }

@@ -175,6 +175,28 @@ impl Recorder {
             self.changes.push(context.now, context.slot, subject.0, change);
         }
     }
+
+    fn on_process(&mut self, context: EventContext<'_>, name: MemberId, started: bool) {
+        if !started {
+            self.messages.stopped(&mut self.changes, context);
+            return self.push(context.now, context.slot, context.slot, Change::Stops);
+        }
+        let (member, slot) = (name.0 as usize, context.slot);
+        if self.slots.get(member).is_none_or(|slots| !slots.contains(&slot)) {
+            self.slots.resize(self.slots.len().max(member + 1), Vec::new());
+            let former = self.slots.iter().position(|slots| slots.contains(&slot));
+            if let Some(former) = former {
+                self.slots[former].retain(|other| *other != slot);
+            }
+            let namesake = self.slots[member].first().copied();
+            self.slots[member].push(slot);
+            if let Some(other) = namesake.or(former.map(|_| slot)) {
+                self.push(context.now, other, slot, Change::Renamed);
+            }
+        }
+        self.push(context.now, slot, slot, Change::Starts);
+        self.messages.started(&mut self.changes, context);
+    }
 }
 
 impl Watch for Recorder {
@@ -185,7 +207,18 @@ impl Watch for Recorder {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Program(record) => self.story.record(context, record),
-            watch::Event::Swim(event) => self.on_swim(context, event),
+            watch::Event::Swim(&Event::StateChanged { member, new, .. }) => {
+                let change = match context.interner.state(new).status {
+                    Status::Alive => Change::Alive,
+                    Status::Suspect => Change::Suspect,
+                    Status::Dead => Change::Dead,
+                    Status::Left => Change::Left,
+                };
+                self.push_about(context, member, change);
+            }
+            watch::Event::Swim(&Event::Reaped { member, .. }) => {
+                self.push_about(context, member, Change::Forgotten);
+            }
             watch::Event::Process { member, started } => self.on_process(context, member, started),
             watch::Event::Serf(SerfStep::Event(&serf::Event::User { ltime, body, .. })) => {
                 let name = &context.payloads.body(body).name;
@@ -218,45 +251,5 @@ impl Watch for Recorder {
             }
             _ => {}
         }
-    }
-}
-
-impl Recorder {
-    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
-        match *event {
-            Event::StateChanged { member, new, .. } => {
-                let change = match context.interner.state(new).status {
-                    Status::Alive => Change::Alive,
-                    Status::Suspect => Change::Suspect,
-                    Status::Dead => Change::Dead,
-                    Status::Left => Change::Left,
-                };
-                self.push_about(context, member, change);
-            }
-            Event::Reaped { member, .. } => self.push_about(context, member, Change::Forgotten),
-            _ => {}
-        }
-    }
-
-    fn on_process(&mut self, context: EventContext<'_>, name: MemberId, started: bool) {
-        if !started {
-            self.messages.stopped(&mut self.changes, context);
-            return self.push(context.now, context.slot, context.slot, Change::Stops);
-        }
-        let (member, slot) = (name.0 as usize, context.slot);
-        if self.slots.get(member).is_none_or(|slots| !slots.contains(&slot)) {
-            self.slots.resize(self.slots.len().max(member + 1), Vec::new());
-            let former = self.slots.iter().position(|slots| slots.contains(&slot));
-            if let Some(former) = former {
-                self.slots[former].retain(|other| *other != slot);
-            }
-            let namesake = self.slots[member].first().copied();
-            self.slots[member].push(slot);
-            if let Some(other) = namesake.or(former.map(|_| slot)) {
-                self.push(context.now, other, slot, Change::Renamed);
-            }
-        }
-        self.push(context.now, slot, slot, Change::Starts);
-        self.messages.started(&mut self.changes, context);
     }
 }

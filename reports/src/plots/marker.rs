@@ -27,19 +27,19 @@ pub(crate) enum Shape {
 
 /// A marker: its outline, color, radius, and whether it is filled.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Marker {
-    pub shape: Shape,
-    pub color: Rgb,
-    pub radius: f64,
-    pub filled: bool,
+pub struct Marker {
+    pub(crate) shape: Shape,
+    pub(crate) color: Rgb,
+    pub(crate) radius: f64,
+    pub(crate) filled: bool,
 }
 
 impl Marker {
-    pub const fn filled(shape: Shape, color: Rgb, radius: f64) -> Self {
+    pub(crate) const fn filled(shape: Shape, color: Rgb, radius: f64) -> Self {
         Self { shape, color, radius, filled: true }
     }
 
-    pub const fn hollow(shape: Shape, color: Rgb, radius: f64) -> Self {
+    pub(crate) const fn hollow(shape: Shape, color: Rgb, radius: f64) -> Self {
         Self { shape, color, radius, filled: false }
     }
 }
@@ -80,7 +80,7 @@ pub(super) const LIMIT_LINE: Stroke = Stroke::dashed(PURPLE, 1.6, 1.6, 3.2);
 
 impl Sheet {
     /// A marker; hollow ones cover what lies below them.
-    pub fn marker(&mut self, at: (f64, f64), marker: Marker) {
+    pub(crate) fn marker(&mut self, at: (f64, f64), marker: Marker) {
         // A thin white edge separates it from markers that it overlaps.
         self.area(outline(at, marker.shape, marker.radius + 0.8), PAPER);
         self.area(outline(at, marker.shape, marker.radius), marker.color);
@@ -93,7 +93,7 @@ impl Sheet {
     /// Draws a vertical or horizontal interval around a marker. Each bound is a sheet coordinate
     /// and whether it is within the axis. An unbounded side ends in a short arrow, and a bound
     /// beyond the axis ends in an arrow at the edge. Draws nothing if both sides are unbounded.
-    pub fn interval(
+    pub(crate) fn interval(
         &mut self,
         panel: &Panel,
         at: (f64, f64),

@@ -23,22 +23,20 @@ pub(crate) mod heat;
 mod input;
 mod lanes;
 mod levels;
-mod lines;
 mod locks;
 pub(crate) mod marker;
 mod png;
 mod roles;
 pub(crate) mod scale;
-pub(crate) mod sheet;
+pub mod sheet;
 mod spread;
 mod stack;
 mod stages;
 pub(crate) mod steps;
-pub(crate) mod ticks;
+pub mod ticks;
 mod views;
 
 pub use input::{ConvergenceFormula, Inputs, PlanFacts, Series, SpreadCurve};
-pub use lines::{LabelledAxis, Line, Lines};
 pub use locks::Locks;
 
 use wavetank_sim_core::metrics;
@@ -71,12 +69,8 @@ pub struct Plot {
 }
 
 impl Plot {
-    pub(crate) fn new(
-        name: String,
-        title: String,
-        caption: impl Into<String>,
-        sheet: Sheet,
-    ) -> Self {
+    /// Renders a sheet.
+    pub fn new(name: String, title: String, caption: impl Into<String>, sheet: Sheet) -> Self {
         Self {
             svg: draw::svg(&sheet, &name, &title),
             frames: frames::json(&sheet),

@@ -26,10 +26,10 @@ pub(crate) const FONT_HEIGHT: f64 = 1.164;
 
 /// Red, green and blue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Rgb(pub u8, pub u8, pub u8);
+pub struct Rgb(pub u8, pub u8, pub u8);
 
 /// Text and axes.
-pub(crate) const INK: Rgb = Rgb(0x1F, 0x24, 0x2B);
+pub const INK: Rgb = Rgb(0x1F, 0x24, 0x2B);
 /// Secondary text.
 pub(crate) const SECONDARY: Rgb = Rgb(0x55, 0x5E, 0x6A);
 /// Grid lines.
@@ -47,6 +47,8 @@ pub(crate) const VERMILION: Rgb = Rgb(0xD5, 0x5E, 0x00);
 pub(crate) const YELLOW: Rgb = Rgb(0xF0, 0xE4, 0x42);
 pub(crate) const GREEN: Rgb = Rgb(0x00, 0x9E, 0x73);
 pub(crate) const PURPLE: Rgb = Rgb(0xCC, 0x79, 0xA7);
+/// The colors for a series of lines, in order.
+pub const COLORS: [Rgb; 6] = [BLUE, VERMILION, GREEN, PURPLE, ORANGE, SKY];
 
 /// Horizontal place of a text relative to its point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,18 +60,20 @@ pub(crate) enum Anchor {
 
 /// A stroke.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Stroke {
-    pub color: Rgb,
-    pub width: f64,
+pub struct Stroke {
+    pub(crate) color: Rgb,
+    pub(crate) width: f64,
     /// Lengths of dash and gap.
-    pub dash: Option<(f64, f64)>,
+    pub(crate) dash: Option<(f64, f64)>,
 }
 
 impl Stroke {
+    /// A solid stroke.
     pub const fn solid(color: Rgb, width: f64) -> Self {
         Self { color, width, dash: None }
     }
 
+    /// A stroke with dashes of length `on` and gaps of length `off`.
     pub const fn dashed(color: Rgb, width: f64, on: f64, off: f64) -> Self {
         Self { color, width, dash: Some((on, off)) }
     }
@@ -78,16 +82,16 @@ impl Stroke {
 /// A size of text, and whether it is bold.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Font {
-    pub size: f64,
-    pub bold: bool,
+    pub(crate) size: f64,
+    pub(crate) bold: bool,
 }
 
 impl Font {
     /// Ordinary text.
-    pub const TEXT: Self = Self::regular(TEXT);
+    pub(crate) const TEXT: Self = Self::regular(TEXT);
     const TITLE: Self = Self { size: 15.0, bold: true };
 
-    pub const fn regular(size: f64) -> Self {
+    pub(crate) const fn regular(size: f64) -> Self {
         Self { size, bold: false }
     }
 }
@@ -95,11 +99,11 @@ impl Font {
 /// A piece of text, centered vertically on its point.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Label {
-    pub at: (f64, f64),
-    pub text: String,
-    pub font: Font,
-    pub color: Rgb,
-    pub anchor: Anchor,
+    pub(crate) at: (f64, f64),
+    pub(crate) text: String,
+    pub(crate) font: Font,
+    pub(crate) color: Rgb,
+    pub(crate) anchor: Anchor,
 }
 
 /// One mark, in the order of drawing.
@@ -113,7 +117,7 @@ pub(crate) enum Mark {
 
 /// The symbol next to a legend label.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Swatch {
+pub enum Swatch {
     /// A line.
     Line(Stroke),
     /// A line in the middle of a band.
@@ -141,49 +145,50 @@ impl Swatch {
 
 /// A plot under construction.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Sheet {
+pub struct Sheet {
     /// The width. Only diagrams change it; panels always fit [`WIDTH`].
-    pub width: f64,
-    pub height: f64,
+    pub(crate) width: f64,
+    pub(crate) height: f64,
     /// Where the title ends, from the top.
-    pub title_end: f64,
-    pub marks: Vec<Mark>,
+    pub(crate) title_end: f64,
+    pub(crate) marks: Vec<Mark>,
     /// Panels on whose axes values can be read.
-    pub frames: Vec<Frame>,
+    pub(crate) frames: Vec<Frame>,
     /// The colors of the legend, with their labels.
-    pub series: Vec<(Rgb, String)>,
+    pub(crate) series: Vec<(Rgb, String)>,
     /// Tooltips for the HTML report, each with two corners of its hover area.
-    pub tooltips: Vec<([(f64, f64); 2], String)>,
+    pub(crate) tooltips: Vec<([(f64, f64); 2], String)>,
 }
 
 /// A panel with the titles of its axes.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Frame {
-    pub panel: Panel,
-    pub x: String,
-    pub y: String,
+    pub(crate) panel: Panel,
+    pub(crate) x: String,
+    pub(crate) y: String,
 }
 
 /// A rectangle with two axes.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Panel {
-    pub left: f64,
-    pub right: f64,
-    pub top: f64,
-    pub bottom: f64,
-    pub x: Axis,
-    pub y: Axis,
+pub struct Panel {
+    pub(crate) left: f64,
+    pub(crate) right: f64,
+    pub(crate) top: f64,
+    pub(crate) bottom: f64,
+    pub(crate) x: Axis,
+    pub(crate) y: Axis,
 }
 
 /// Times that are marked on the horizontal axis.
-pub(crate) struct Annotations<'a> {
+pub struct Annotations<'a> {
     /// The times in ascending order, each with its label.
-    pub named: &'a [(f64, String)],
+    pub(crate) named: &'a [(f64, String)],
     /// Whether to draw the labels as well as the lines.
-    pub shows_words: bool,
+    pub(crate) shows_words: bool,
 }
 
 impl Annotations<'_> {
+    /// No annotations.
     pub const NONE: Self = Self { named: &[], shows_words: false };
 }
 
@@ -193,7 +198,7 @@ pub(crate) fn widest(texts: impl IntoIterator<Item = impl AsRef<str>>, font: Fon
 }
 
 /// The left end of panels with these vertical axes, so that panels one above the other line up.
-pub(crate) fn left_margin<'a>(axes: impl IntoIterator<Item = &'a Axis>) -> f64 {
+pub fn left_margin<'a>(axes: impl IntoIterator<Item = &'a Axis>) -> f64 {
     let labels = axes.into_iter().flat_map(|a| &a.ticks);
     EDGE + 6.0 + widest(labels.map(|tick| &tick.1), Font::TEXT)
 }
@@ -205,13 +210,14 @@ impl Panel {
     }
 
     /// The horizontal place of a value.
-    pub fn at_x(&self, x: f64) -> f64 {
+    pub(crate) fn at_x(&self, x: f64) -> f64 {
         self.left + self.x.share(x) * (self.right - self.left)
     }
 }
 
 impl Sheet {
     /// An empty sheet; its height grows with what is put on it.
+    #[expect(clippy::new_without_default, reason = "one constructor is enough")]
     pub fn new() -> Self {
         Self {
             width: WIDTH,
@@ -352,7 +358,7 @@ impl Sheet {
     }
 
     /// The horizontal axis of a panel: ticks, their labels where they have room, and the title.
-    pub fn x_axis(&mut self, panel: &Panel, title: Option<&str>) {
+    pub(crate) fn x_axis(&mut self, panel: &Panel, title: Option<&str>) {
         self.line(
             vec![(panel.left, panel.bottom), (panel.right, panel.bottom)],
             Stroke::solid(INK, 1.0),
@@ -378,22 +384,22 @@ impl Sheet {
     }
 
     /// A filled polygon.
-    pub fn area(&mut self, points: Vec<(f64, f64)>, color: Rgb) {
+    pub(crate) fn area(&mut self, points: Vec<(f64, f64)>, color: Rgb) {
         self.marks.push(Mark::Area { points, color });
     }
 
     /// A filled rectangle.
-    pub fn bar(&mut self, from: (f64, f64), to: (f64, f64), color: Rgb) {
+    pub(crate) fn bar(&mut self, from: (f64, f64), to: (f64, f64), color: Rgb) {
         self.marks.push(Mark::Rect { from, to, color });
     }
 
     /// Ordinary text, centered vertically on its point.
-    pub fn text(&mut self, at: (f64, f64), text: &str, anchor: Anchor, color: Rgb) {
+    pub(crate) fn text(&mut self, at: (f64, f64), text: &str, anchor: Anchor, color: Rgb) {
         self.sized_text(at, text, TEXT, anchor, color);
     }
 
     /// Text of any size.
-    pub fn sized_text(
+    pub(crate) fn sized_text(
         &mut self,
         at: (f64, f64),
         text: &str,

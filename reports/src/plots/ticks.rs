@@ -13,7 +13,7 @@ use crate::units;
 
 /// An axis with its ticks, in coordinates that are linear.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Axis {
+pub struct Axis {
     /// Value at the start.
     pub low: f64,
     /// Value at the end; above `low`.

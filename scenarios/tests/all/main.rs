@@ -1,9 +1,8 @@
-//! Tests scenario files, their schema and their reference documentation.
+//! Tests scenario files and their schema.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod bad;
 mod good;
 mod hostile;
-mod reference;
 mod schema;

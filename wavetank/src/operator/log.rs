@@ -374,75 +374,7 @@ impl<'p> Log<'p> {
         }
         self.log_agent(now, Level::Info, "shutdown complete");
     }
-}
 
-/// Returns the name of a query.
-pub(super) fn query_name(payloads: &PayloadTable, params: QueryParamId) -> &str {
-    let body: MessageBodyId = payloads.query_param(params).body;
-    &payloads.body(body).name
-}
-
-impl Watch for Log<'_> {
-    fn detail(&self) -> Detail {
-        Detail::Packets
-    }
-
-    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
-        let now = context.now;
-        match event {
-            watch::Event::App(AppStep::Event(event)) => {
-                let Self { names, plan, notifications, .. } = self;
-                let peer =
-                    names.entry(context.slot).or_insert_with(|| plan.cluster.name(context.slot));
-                notifications.on_event(context, peer, event);
-            }
-            watch::Event::Process { member, started } => self.on_process(context, member, started),
-            watch::Event::Script { entry, slots, .. } => self.on_script(now, entry, slots),
-            // The remaining events matter only at this node.
-            _ if context.slot != self.slot => {}
-            watch::Event::Program(record) => {
-                if let Some((level, text)) = consul::log_line(&self.plan.cluster, context, record) {
-                    self.write(now, level, text);
-                }
-            }
-            watch::Event::Serf(SerfStep::Event(event)) => self.on_serf(context, event),
-            watch::Event::Swim(event) => {
-                if let Some((level, text)) =
-                    self.memberlist.event_line(context.interner, self.me, event)
-                {
-                    self.log_memberlist(now, level, text);
-                }
-            }
-            watch::Event::Delivered { packet, .. } => self.memberlist.delivered(packet),
-            watch::Event::Refused { to, packet } => self.send_failed(context, to, packet),
-            watch::Event::Accepted { stream, from, token } => {
-                if let Some(text) = self.memberlist.accepted(stream, from, token) {
-                    self.log_memberlist(now, Level::Debug, text);
-                }
-            }
-            watch::Event::Unreadable { from, why } => {
-                let text = self.memberlist.unreadable(from, why);
-                self.log_memberlist(now, Level::Err, text);
-            }
-            watch::Event::JoinCalled(through) => {
-                let Some(serf) = self.memberlist.config.serf else { return };
-                let addresses: Vec<String> =
-                    through.iter().map(|&a| self.memberlist.address_text(a)).collect();
-                let (addresses, replay) = (addresses.join(" "), serf.replay_on_join);
-                let text = format_args!("joining: [{addresses}] replay: {replay}");
-                self.log_agent(now, Level::Info, text);
-            }
-            watch::Event::ProcessInfo { config, .. } => self.memberlist.config = config.clone(),
-            watch::Event::LeaveCalled => {
-                (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
-                self.log_agent(now, Level::Info, "requesting graceful leave from Serf");
-            }
-            _ => {}
-        }
-    }
-}
-
-impl Log<'_> {
     fn on_serf(&mut self, context: EventContext<'_>, event: &serf::Event) {
         let EventContext { now, payloads, .. } = context;
         match *event {
@@ -511,6 +443,72 @@ impl Log<'_> {
                     );
                 }
             }
+        }
+    }
+}
+
+/// Returns the name of a query.
+pub(super) fn query_name(payloads: &PayloadTable, params: QueryParamId) -> &str {
+    let body: MessageBodyId = payloads.query_param(params).body;
+    &payloads.body(body).name
+}
+
+impl Watch for Log<'_> {
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
+
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let now = context.now;
+        match event {
+            watch::Event::App(AppStep::Event(event)) => {
+                let Self { names, plan, notifications, .. } = self;
+                let peer =
+                    names.entry(context.slot).or_insert_with(|| plan.cluster.name(context.slot));
+                notifications.on_event(context, peer, event);
+            }
+            watch::Event::Process { member, started } => self.on_process(context, member, started),
+            watch::Event::Script { entry, slots, .. } => self.on_script(now, entry, slots),
+            // The remaining events matter only at this node.
+            _ if context.slot != self.slot => {}
+            watch::Event::Program(record) => {
+                if let Some((level, text)) = consul::log_line(&self.plan.cluster, context, record) {
+                    self.write(now, level, text);
+                }
+            }
+            watch::Event::Serf(SerfStep::Event(event)) => self.on_serf(context, event),
+            watch::Event::Swim(event) => {
+                if let Some((level, text)) =
+                    self.memberlist.event_line(context.interner, self.me, event)
+                {
+                    self.log_memberlist(now, level, text);
+                }
+            }
+            watch::Event::Delivered { packet, .. } => self.memberlist.delivered(packet),
+            watch::Event::Refused { to, packet } => self.send_failed(context, to, packet),
+            watch::Event::Accepted { stream, from, token } => {
+                if let Some(text) = self.memberlist.accepted(stream, from, token) {
+                    self.log_memberlist(now, Level::Debug, text);
+                }
+            }
+            watch::Event::Unreadable { from, why } => {
+                let text = self.memberlist.unreadable(from, why);
+                self.log_memberlist(now, Level::Err, text);
+            }
+            watch::Event::JoinCalled(through) => {
+                let Some(serf) = self.memberlist.config.serf else { return };
+                let addresses: Vec<String> =
+                    through.iter().map(|&a| self.memberlist.address_text(a)).collect();
+                let (addresses, replay) = (addresses.join(" "), serf.replay_on_join);
+                let text = format_args!("joining: [{addresses}] replay: {replay}");
+                self.log_agent(now, Level::Info, text);
+            }
+            watch::Event::ProcessInfo { config, .. } => self.memberlist.config = config.clone(),
+            watch::Event::LeaveCalled => {
+                (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
+                self.log_agent(now, Level::Info, "requesting graceful leave from Serf");
+            }
+            _ => {}
         }
     }
 }

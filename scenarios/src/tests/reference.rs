@@ -1,19 +1,25 @@
 //! Generates the tables in `docs/scenario-reference.md` from the key, setting and action
 //! declarations.
+//!
+//! Checks that the scenario reference has examples that load and tables that match the parsers, and
+//! that it covers every key, action, preset and setting.
 
 use std::fmt::Write;
 
+use serde_json::Value;
 use wavetank_applications::Config;
 use wavetank_protocol::serf;
 
 use crate::{
+    Overrides, Source,
     config_keys::{CONFIG_KEYS, Layer},
     keys::{Key, KeyDefault, Keys, ValueType},
+    load,
     lower::{
         SECTIONS, actions, applications, cluster, config, consul, fuzz, network, retry_join,
         timeline,
     },
-    spell,
+    schema, spell,
 };
 
 /// The maps that have a table, by marker name.
@@ -40,7 +46,7 @@ const MAPS: [(&str, Keys); 18] = [
 
 /// Returns the Markdown table for a marker such as `keys of a cluster`, `settings of Serf` or
 /// `actions crash restart`, or `None` if the marker is unknown.
-pub fn reference_table(wanted: &str) -> Option<String> {
+fn reference_table(wanted: &str) -> Option<String> {
     if let Some(of) = wanted.strip_prefix("keys of ") {
         let (_, keys) = MAPS.iter().find(|(name, _)| *name == of)?;
         let rows = keys.iter().copied().flatten().map(row);
@@ -134,4 +140,105 @@ fn settings(layer: Layer) -> String {
         let _ = writeln!(out, "| `{name}`{alias} | {takes} | `{default}`{other} | {help} |");
     }
     out
+}
+
+const REFERENCE: &str = include_str!("../../../docs/scenario-reference.md");
+const CLUSTER: &str = "cluster: {groups: [{name: a, nodes: 12, labels: {zone: east}}, \
+                       {name: b, nodes: 4, labels: {zone: west}}, \
+                       {name: c, nodes: 2, start: stopped}]}\n";
+
+#[test]
+fn every_example_loads() {
+    let examples: Vec<&str> = REFERENCE
+        .split("```yaml\n")
+        .skip(1)
+        .map(|rest| rest.split("```").next().expect("a split has a first part"))
+        .collect();
+    assert!(examples.len() > 10);
+    for example in examples {
+        let mut text = String::new();
+        if !example.lines().any(|line| line.starts_with("version:")) {
+            text.push_str("version: 1\nname: t\nduration: 60s\n");
+            if !example.contains("cluster:") {
+                text.push_str(CLUSTER);
+            }
+        }
+        text.push_str(example);
+        if let Err(problems) = load(Source::new("example", &text), &Overrides::default()) {
+            panic!("{problems}");
+        }
+    }
+}
+
+/// Returns the reference with a freshly generated table after each marker, such as
+/// `<!-- keys of a cluster -->`.
+fn with_current_tables() -> String {
+    let mut page = String::new();
+    let mut tables = 0;
+    for part in REFERENCE.split_inclusive("\n\n") {
+        let wanted = part.strip_prefix("<!-- ").and_then(|rest| rest.split(" -->").next());
+        let Some(wanted) = wanted else {
+            page.push_str(part);
+            continue;
+        };
+        let table = reference_table(wanted).unwrap_or_else(|| panic!("no table of {wanted}"));
+        page.push_str(&format!("<!-- {wanted} -->\n{table}\n"));
+        tables += 1;
+    }
+    assert!(tables > 10);
+    page
+}
+
+#[test]
+fn tables_match_the_parsers() {
+    let page = with_current_tables();
+    if std::env::var_os("BLESS").is_some() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/scenario-reference.md");
+        std::fs::write(path, &page).expect("the reference is writable");
+        return;
+    }
+    assert!(page == REFERENCE, "the reference tables are stale; run `make bless`");
+}
+
+/// Collects all property names and enumeration values of the schema.
+fn schema_words(schema: &Value, into: &mut Vec<String>) {
+    match schema {
+        Value::Object(fields) => {
+            for (key, value) in fields {
+                match (key.as_str(), value) {
+                    ("properties", Value::Object(properties)) => {
+                        into.extend(properties.keys().cloned());
+                    }
+                    ("enum", Value::Array(words)) => {
+                        into.extend(words.iter().filter_map(|w| w.as_str()).map(str::to_owned));
+                    }
+                    _ => {}
+                }
+                schema_words(value, into);
+            }
+        }
+        Value::Array(items) => items.iter().for_each(|item| schema_words(item, into)),
+        _ => {}
+    }
+}
+
+#[test]
+fn every_key_and_enum_value_is_documented() {
+    let mut schema: Value = serde_json::from_str(&schema()).expect("the schema is JSON");
+    // Metrics are documented on a separate page.
+    schema["definitions"]["thresholds"] = Value::Null;
+    let mut all = Vec::new();
+    schema_words(&schema, &mut all);
+    // `fuzz.properties` has the name of a schema keyword, so its own keywords look like keys.
+    all.retain(|word| !word.ends_with("Of"));
+    all.sort();
+    all.dedup();
+    let page = with_current_tables();
+    let missing: Vec<&String> = all
+        .iter()
+        .filter(|word| {
+            !page.split(|c: char| !c.is_alphanumeric() && !"_-.$".contains(c)).any(|w| w == *word)
+        })
+        .collect();
+    assert!(missing.is_empty(), "{missing:?}");
 }

@@ -1,11 +1,8 @@
 //! A general-purpose line plot with linear or logarithmic axes, such as cost against cluster size.
 
-use super::{
+use wavetank::reports::plots::{
     Plot,
-    sheet::{
-        Annotations, BLUE, GREEN, INK, ORANGE, PURPLE, Rgb, SKY, Sheet, Stroke, Swatch, VERMILION,
-        left_margin,
-    },
+    sheet::{Annotations, COLORS, INK, Sheet, Stroke, Swatch, left_margin},
     ticks::Axis,
 };
 
@@ -46,8 +43,6 @@ pub struct Lines {
     /// The lines.
     pub lines: Vec<Line>,
 }
-
-const COLORS: [Rgb; 6] = [BLUE, VERMILION, GREEN, PURPLE, ORANGE, SKY];
 
 impl LabelledAxis {
     fn at(&self, value: f64) -> f64 {

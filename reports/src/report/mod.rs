@@ -473,7 +473,7 @@ impl Report {
     ///
     /// # Errors
     ///
-    /// Returns a message if the JSON is malformed or has a different schema.
+    /// Returns a message if the JSON is malformed, has a different schema or has impossible counts.
     pub fn from_json(text: &str) -> Result<Self, String> {
         #[derive(Deserialize)]
         struct Head {
@@ -486,7 +486,14 @@ impl Report {
             let theirs = json::known_schema(&head.schema);
             return Err(format!("unsupported report schema `{theirs}`; expected `{SCHEMA}`"));
         }
-        serde_json::from_str(text).map_err(malformed)
+        let report: Self = serde_json::from_str(text).map_err(malformed)?;
+        // Counters are added up across runs and metrics, so no such sum may overflow.
+        let mut values = report.runs.iter().flat_map(|run| run.metrics.values());
+        let total = values.try_fold(0_u64, |total, value| match value {
+            RunMetric::Count(count) => total.checked_add(*count),
+            _ => Some(total),
+        });
+        total.map(|_| report).ok_or_else(|| "invalid report: its counters are too large".to_owned())
     }
 
     /// Returns whether all runs completed and all thresholds passed.

@@ -39,6 +39,17 @@ pub struct Plan {
     pub most_queued: Option<u32>,
 }
 
+impl Plan {
+    /// Returns whether a link or a timeline event limits bandwidth.
+    pub(crate) fn has_rate_limit(&self) -> bool {
+        let links = self.network.links.iter().map(|link| &link.spec);
+        links.chain([&self.network.default]).any(|spec| spec.bandwidth.is_some())
+            || self.timeline.iter().any(|entry| {
+                matches!(entry.action, Action::Fault { fault: PathFault::Bandwidth(_), .. })
+            })
+    }
+}
+
 /// The cluster's nodes. A node's *slot* is its index across all groups, in file order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {

@@ -111,7 +111,8 @@ pub fn empty_pool<'p>(
     let kernel = Kernel {
         now: Time::ZERO,
         queue,
-        has_timeout_fifo: !modes.plain_queue,
+        // The FIFO reorders simultaneous timers, which matters if their nodes share a rate limit.
+        has_timeout_fifo: !modes.plain_queue && !plan.has_rate_limit(),
         timeout_fifo: VecDeque::new(),
         arena: Arena::default(),
         net,

@@ -155,3 +155,24 @@ fn random_faults_have_the_same_history_at_each_cluster_size() {
         println!("{nodes:>6} nodes  random, {preset:<20} the same, {:.0?}", start.elapsed());
     });
 }
+
+/// After a pause, two nodes' probes time out at the same instant and compete for one rate limit.
+#[test]
+fn simultaneous_timeouts_reach_a_rate_limit_in_the_same_order_in_all_modes() {
+    let cluster = "preset: memberlist-local, compat: head, config: {gossip_nodes: 1, \
+        gossip_interval: 100ms, retransmit_mult: 2, suspicion_mult: 4, \
+        suspicion_max_timeout_mult: 2, probe_interval: 500ms, probe_timeout: 200ms, \
+        indirect_checks: 3, push_pull_interval: 4s, tcp_timeout: 1s}, \
+        groups: [{name: a, nodes: 17}, {name: b, nodes: 3, start: stopped}]";
+    let network =
+        "latency: 5ms, loss: {model: gilbert-elliott, p: 2%, r: 20%}, streams: {loss: 2%}";
+    let timeline = [
+        "at: 10211ms, restart: {nodes: {group: a, pick: 1}, delay: 163ms}",
+        "at: 8156ms, for: 2478ms, bandwidth: {rate: 30kB/s, limit: 6kB}",
+        "at: 5014ms, for: 991ms, pause: {nodes: {group: a, pick: 12%}}",
+        "at: 2900ms, for: 5106ms, loss: {probability: 77%}",
+        "at: 5739ms, for: 863ms, partition: {groups: [{group: a, pick: 1}, rest]}",
+    ];
+    let plan = common::plan_of(cluster, network, "15s", &timeline);
+    assert_eq!(difference(&plan, 21_634_395), None);
+}

@@ -47,7 +47,7 @@ pub struct Options<'a> {
     /// Cancellation flag. Once it is set, runs in progress are discarded and no new runs start.
     /// Finished runs are still reported.
     pub stop: Option<&'a AtomicBool>,
-    /// Memory limit per run in bytes, including [`BASE_MEMORY`], or 0 for no limit.
+    /// Memory limit per run in bytes, including [`crate::BASE_MEMORY`], or 0 for no limit.
     ///
     /// A run that reaches the limit ends early with partial results. No new runs start once a
     /// thread's results use a quarter of the limit. Requires

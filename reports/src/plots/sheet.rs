@@ -1,6 +1,6 @@
 //! A plot as a list of marks on a sheet, before it is written as SVG or PNG.
 //!
-//! Lengths are in units; a sheet is [`WIDTH`] units wide, about a phone's width, so that type of 12
+//! Lengths are in units; a sheet is `WIDTH` units wide, about a phone's width, so that type of 12
 //! units stays legible there. The two backends differ only in how many pixels a unit has. Text is
 //! measured with the embedded font, so that the system's fonts have no effect.
 

@@ -20,7 +20,7 @@ help:
 ##@ Everyday
 
 demo: ## Build a quick binary, run a scenario and write a report
-	@echo 'Building wavetank (about a minute the first time)...'
+	@echo 'Building wavetank (1 to 2 minutes the first time)...'
 	@$(CARGO) build --profile demo -p wavetank-cli
 	@echo 'Simulating a crash and a metadata update in a 64-node cluster:'
 	@$(TARGET)/demo/wavetank run first-crash --seeds 20 --out $(RUNS)/demo

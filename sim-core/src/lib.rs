@@ -9,6 +9,7 @@ pub mod cluster;
 pub mod consul;
 pub mod digest;
 pub mod expectation;
+pub mod health;
 pub mod host;
 pub mod metrics;
 pub mod net;

@@ -3,14 +3,20 @@
 //! An outcome does not depend on wall-clock time, the host, file paths or threading. Reports are
 //! generated from outcomes alone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use wavetank_protocol::{Nanos, Time};
 
 use crate::{
     expectation::Tally,
-    metrics::{Family, Metric, Precondition},
+    metrics::{ALL_PROBLEMS, Family, Metric, PROBLEMS, Precondition},
 };
+
+/// Maximum number of names in any list in an outcome.
+pub(crate) const MAX_LISTED_NAMES: usize = 32;
 
 /// Unit of a metric's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -234,6 +240,82 @@ pub struct Incident {
     pub observers: Vec<String>,
 }
 
+/// Declares [`Reason`] from rows of variant, whether it is lasting, and text.
+macro_rules! reasons {
+    ($($reason:ident $is_lasting:literal $text:literal)*) => {
+        /// The immediate reason why a [health check](crate::health) fails.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+        pub enum Reason {
+            $(#[doc = concat!("`", $text, "`")]
+            #[cfg_attr(feature = "serde", serde(rename = $text))]
+            $reason,)*
+        }
+
+        impl Reason {
+            /// Returns the text in reports, such as `no quorum`.
+            pub const fn text(self) -> &'static str {
+                match self {
+                    $(Self::$reason => $text,)*
+                }
+            }
+
+            /// Returns whether no timer of the protocol can repair the failure. A run that ends
+            /// with such a failure has a problem, however late the failure began.
+            pub const fn is_lasting(self) -> bool {
+                match self {
+                    $(Self::$reason => $is_lasting,)*
+                }
+            }
+        }
+    };
+}
+
+reasons! {
+    // Gossip
+    Partition true "partition"
+    KeysDiffer true "keys differ"
+
+    // Servers
+    NoQuorum true "no quorum"
+    Election false "election"
+
+    // Services and locks
+    DeadInstance false "dead instance"
+
+    // Ring, Alertmanager and Docker
+    NotSynced false "not synced"
+}
+
+/// A period in which a [health check](crate::health) failed for longer than its deadline, or that
+/// the cluster cannot end by itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct Problem {
+    /// The check's counter, such as `problems.leader`.
+    pub metric: String,
+    /// What was unhealthy, such as a gossip pool, a datacenter or a service instance.
+    pub subject: String,
+    /// The reason at the end of the run, or else the reason that held the longest.
+    pub reason: Reason,
+    /// When the period started.
+    #[cfg_attr(feature = "serde", serde(rename = "from_ns"))]
+    pub from: Nanos,
+    /// When the period ended, or `None` if it lasted until the end of the run.
+    #[cfg_attr(feature = "serde", serde(rename = "until_ns"))]
+    pub until: Option<Nanos>,
+    /// The time for which the check failed. It excludes any time in which the subject was down.
+    #[cfg_attr(feature = "serde", serde(rename = "duration_ns"))]
+    pub duration: Nanos,
+    /// The time that the protocol's timers need to repair such a failure.
+    #[cfg_attr(feature = "serde", serde(rename = "deadline_ns"))]
+    pub deadline: Nanos,
+    /// Number of nodes involved.
+    pub count: u64,
+    /// Names of up to 32 nodes involved, in slot order.
+    pub nodes: Vec<String>,
+}
+
 /// An occurrence of a timeline event.
 ///
 /// There are three special actions. An item with the action `refused` lists the nodes that did not
@@ -336,6 +418,8 @@ pub struct Outcome {
     /// The incidents behind the counters, ordered by metric (in catalog order), then time. The
     /// `report.json` key is `troubles`.
     pub troubles: Vec<Incident>,
+    /// The worst problems of each health check, most harmful first.
+    pub problems: Vec<Problem>,
     /// A summary of the items omitted from this outcome.
     pub unlisted: Unlisted,
     /// The real agents that joined, or `None` unless the run was in real time.
@@ -343,6 +427,24 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Adds to a counter, which is created if necessary.
+    pub fn add_count(&mut self, counter: Counter) {
+        match self.counters.iter_mut().find(|known| known.metric == counter.metric) {
+            Some(known) => known.count += counter.count,
+            None => self.counters.push(counter),
+        }
+    }
+
+    /// Ranks the problems by harm and counts them. Call it again after adding a problem's counter.
+    pub fn rank_problems(&mut self) {
+        let rank = |name: &str| PROBLEMS.iter().position(|metric| metric.name == name);
+        self.problems.sort_by_key(|p| (rank(&p.metric), p.until.is_some(), Reverse(p.duration)));
+        self.counters.retain(|counter| counter.metric != &ALL_PROBLEMS);
+        let counters = self.counters.iter().filter(|counter| PROBLEMS.contains(&counter.metric));
+        let count = counters.map(|counter| counter.count).sum();
+        self.counters.push(Counter { metric: &ALL_PROBLEMS, count });
+    }
+
     /// Records a precondition if it `occurred`.
     pub fn add_precondition(&mut self, precondition: Precondition, occurred: bool) {
         self.preconditions.extend(occurred.then_some(precondition.name()));

@@ -121,6 +121,7 @@ impl From<Outcome> for RunWithCurves {
             effects: outcome.effects,
             exposure_node_hours: outcome.exposure as f64 / 3.6e12,
             happened: outcome.happened,
+            problems: outcome.problems,
             troubles: outcome.troubles,
             status_timelines: outcome.status_timelines,
             unlisted: outcome.unlisted,

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use wavetank_sim_core::{
     expectation::Tally,
     metrics::Metric,
-    outcome::{Incident, PerformedEntry, RealAgent, StatusTimeline, Unit, Unlisted},
+    outcome::{Incident, PerformedEntry, Problem, RealAgent, StatusTimeline, Unit, Unlisted},
     threshold::Threshold,
 };
 
@@ -307,7 +307,10 @@ pub struct Run {
     /// The timeline events that were performed.
     #[serde(default)]
     pub happened: Vec<PerformedEntry>,
-    /// Individual false positives, missed updates, name conflicts and other problems.
+    /// The worst problems of each health check, most harmful first.
+    #[serde(default)]
+    pub problems: Vec<Problem>,
+    /// Individual false positives, missed updates, name conflicts and other incidents.
     #[serde(default)]
     pub troubles: Vec<Incident>,
     /// Each observer's view, over time, of nodes that crashed or left.

@@ -215,6 +215,7 @@ impl<'p> Simulation<'p> {
         let unfinished = self.script.unfinished.union(&self.script.stalled);
         let ids = unfinished.map(|&entry| self.plan.timeline[usize::from(entry)].id.clone());
         outcome.unlisted.absent.extend(ids);
+        outcome.rank_problems();
         outcome
     }
 }

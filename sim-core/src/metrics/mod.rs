@@ -17,6 +17,7 @@
 mod table;
 
 mod applications;
+mod checks;
 mod consul;
 pub mod family;
 mod memberlist;
@@ -32,6 +33,7 @@ use crate::{
 };
 
 pub use applications::*;
+pub use checks::*;
 pub use consul::*;
 pub use family::{FAMILIES, Family};
 pub use memberlist::*;
@@ -241,6 +243,7 @@ pub static METRICS: LazyLock<Vec<&Metric>> = LazyLock::new(|| {
         LockCounts::METRICS,
         JoinCounts::METRICS,
         REAL_AGENTS,
+        CHECKS,
     ];
     let mut all = lists.concat();
     all.sort_by_key(|metric| metric.kind);

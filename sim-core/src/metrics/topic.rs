@@ -22,6 +22,11 @@ macro_rules! topics {
 }
 
 topics! {
+    Problems "problems"
+    Splits "splits"
+    Exits "agent exits"
+    MemberLists "wrong member lists"
+    Udp "UDP outages"
     QuorumLoss "write quorum failures"
     PartitionDeaths "partition deaths"
     PostPartition "post-partition false positives"

@@ -33,6 +33,7 @@ use wavetank_protocol::{
     swim::Node,
 };
 
+pub(crate) use crate::outcome::MAX_LISTED_NAMES;
 pub use convergence::ClusterChange;
 
 use crate::{
@@ -67,8 +68,6 @@ use spread::Spread;
 const SAMPLED_OBSERVERS: u32 = 64;
 /// Maximum number of refutations measured concurrently. Any others are skipped.
 const MAX_OPEN_REFUTATIONS: u32 = 256;
-/// Maximum number of names in any list in an outcome.
-pub(crate) const MAX_LISTED_NAMES: usize = 32;
 
 /// A read-only view of the cluster for the collector.
 #[derive(Clone, Copy, Debug)]

@@ -28,3 +28,4 @@ mod shards;
 mod spec;
 mod starts;
 mod tune;
+mod verdicts;

@@ -1,0 +1,1 @@
+//! Verdicts on the ring, Alertmanager and Docker.

@@ -1,0 +1,7 @@
+//! Scenarios that once got a wrong verdict, and the health checks that now decide them.
+
+mod apps;
+mod gossip;
+mod raft;
+mod servers;
+mod services;

@@ -1,0 +1,1 @@
+//! Verdicts on Raft's progress, Nomad and releases.

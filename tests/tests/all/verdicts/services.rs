@@ -1,0 +1,1 @@
+//! Verdicts on Consul's services and locks.

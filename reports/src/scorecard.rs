@@ -115,7 +115,7 @@ pub fn inputs() -> impl Iterator<Item = &'static Metric> {
 }
 
 fn problems() -> impl Iterator<Item = &'static Metric> {
-    METRICS.iter().copied().filter(|metric| metric.is_problem())
+    METRICS.iter().copied().filter(|metric| metric.is_guarded())
 }
 
 /// Returns the metrics by which reports are compared: the main rows, every problem that occurred in
@@ -181,10 +181,10 @@ pub fn position(statistic: &Statistic) -> Option<usize> {
 pub fn label(statistic: &Statistic) -> String {
     match position(statistic) {
         Some(row) => ROWS[row].0.to_owned(),
-        None if statistic.metric.is_problem()
+        None if statistic.metric.is_guarded()
             && *statistic == Statistic::default_for(statistic.metric) =>
         {
-            let (noun, short) = (statistic.metric.noun, statistic.metric.problem().label);
+            let (noun, short) = (statistic.metric.noun, statistic.metric.wording().label);
             capitalized(if noun.len() > MAX_LABEL && short.len() < noun.len() {
                 short
             } else {

@@ -19,7 +19,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let fraction = |metric| match count(report, metric) {
         0 => Answer::default(),
         part => {
-            let text = format!("{} {}", percentage(report, metric), metric.problem().meaning);
+            let text = format!("{} {}", percentage(report, metric), metric.wording().meaning);
             Answer::counted(metric, part, text)
         }
     };

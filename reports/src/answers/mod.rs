@@ -36,7 +36,7 @@ use cases::Case;
 pub use times::{Times, only_about};
 
 /// The label of the convergence row, which every summary shows.
-pub(crate) const CONVERGENCE_TIME: &str = metrics::CONVERGENCE.problem().label;
+pub(crate) const CONVERGENCE_TIME: &str = metrics::CONVERGENCE.wording().label;
 /// The label of the false-positive rate row, which every summary shows.
 pub(crate) const FALSE_POSITIVE_RATE: &str = "False-positive rate";
 /// The labels of the rows that a summary never hides.
@@ -46,8 +46,8 @@ pub(crate) const ALWAYS_SHOWN: [&str; 12] = [
     discovery::STALE.subject,
     discovery::FAILOVER.subject,
     discovery::OVERLAP.subject,
-    metrics::WRITES_FAILED.problem().label,
-    metrics::LEADER_DOWNTIME.problem().label,
+    metrics::WRITES_FAILED.wording().label,
+    metrics::LEADER_DOWNTIME.wording().label,
     real_agents::AGENTS,
     real_agents::SUSPICIONS,
     real_agents::REFUTATION.subject,
@@ -89,7 +89,7 @@ impl Answer<'_> {
 
     /// Returns the result of a problem metric. It is a problem unless `count` is 0.
     fn counted(metric: &'static Metric, count: u64, sentence: String) -> Self {
-        let problem = metric.problem();
+        let problem = metric.wording();
         Self::new(problem.label, Some(metric), sentence).with_problem(count, problem.noun)
     }
 
@@ -145,7 +145,7 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
     answers.push(bandwidth(report));
     answers.retain(|answer| !answer.sentences.is_empty());
     let mut bad = answers.iter().filter(|answer| answer.tone == Tone::Bad);
-    assert!(bad.all(|a| a.metric.is_none_or(Metric::is_problem)), "a problem lacks its role");
+    assert!(bad.all(|a| a.metric.is_none_or(Metric::is_guarded)), "a problem lacks its role");
     answers
 }
 

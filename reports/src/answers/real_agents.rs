@@ -19,9 +19,9 @@ use crate::{
 };
 
 pub(super) const AGENTS: &str = "Real agents";
-pub(super) const SUSPICIONS: &str = metrics::REAL_DEATHS.problem().label;
+pub(super) const SUSPICIONS: &str = metrics::REAL_DEATHS.wording().label;
 pub(super) const BANDWIDTH: &str = "Agent bandwidth";
-pub(super) const LAG: &str = metrics::REAL_LAG.problem().label;
+pub(super) const LAG: &str = metrics::REAL_LAG.wording().label;
 pub(super) const REFUTATION: Timing =
     Timing::new(&metrics::REAL_REFUTATION, "suspicion", "to refute a suspicion");
 
@@ -95,7 +95,7 @@ fn lag(report: &Report) -> Answer<'_> {
             format!("at most {max} behind the clock"),
         );
     }
-    let metrics::Problem { noun, meaning, .. } = metrics::REAL_LAG.problem();
+    let metrics::Wording { noun, meaning, .. } = metrics::REAL_LAG.wording();
     let text = format!("up to {max} behind the clock, so {meaning}");
     let problem = Some(noun.to_owned());
     Answer { tone: Tone::Bad, problem, ..Answer::new(LAG, Some(&metrics::REAL_LAG), text) }

@@ -64,8 +64,8 @@ pub(super) struct Timing {
 impl Timing {
     /// Returns the wording for a problem metric.
     pub const fn new(metric: &'static Metric, noun: &'static str, note: &'static str) -> Self {
-        let metrics::Problem { label: subject, noun: failure, meaning: never, .. } =
-            metric.problem();
+        let metrics::Wording { label: subject, noun: failure, meaning: never, .. } =
+            metric.wording();
         Self { subject, metric, noun, failure, note, never, is_spread: false }
     }
 

@@ -28,11 +28,11 @@ pub(super) fn all<'a>(report: &'a Report, earlier: &[Answer<'_>]) -> Vec<Answer<
     let mut counters = METRICS.clone();
     counters.retain(|metric| {
         let has_row = |answer: &Answer<'_>| {
-            answer.subject == metric.problem().label
+            answer.subject == metric.wording().label
                 && answer.metric.is_some_and(|other| other.topic == metric.topic)
         };
         metric.kind == MetricKind::Counter
-            && metric.is_problem()
+            && metric.is_guarded()
             && !earlier.iter().chain(&answers).any(has_row)
     });
     counters.sort_by_key(|metric| metric.topic);
@@ -55,7 +55,7 @@ pub(super) fn answer<'a>(report: &'a Report, metric: &'static Metric) -> Answer<
     } else {
         ""
     };
-    let mut text = format!("{} ({}{advice})", number(count), metric.problem().meaning);
+    let mut text = format!("{} ({}{advice})", number(count), metric.wording().meaning);
     let time = metrics::ENDPOINT_ERRORS.iter().find(|[counter, _]| *counter == metric);
     if let Some(time) = time.and_then(|[_, time]| median_and_max(&samples(report, time), "to fix"))
     {
@@ -66,7 +66,7 @@ pub(super) fn answer<'a>(report: &'a Report, metric: &'static Metric) -> Answer<
 
 /// Returns the result for a problem counter with its cases. The result is good if the counter is 0.
 fn with_cases<'a>(report: &'a Report, metric: &'static Metric, text: String) -> Answer<'a> {
-    let (count, problem) = (count(report, metric), metric.problem());
+    let (count, problem) = (count(report, metric), metric.wording());
     let answer = Answer::counted(metric, count, text);
     if count == 0 {
         return Answer { tone: Tone::Good, ..answer };

@@ -63,7 +63,7 @@ fn canonical(aggregate: Aggregate) -> Aggregate {
 
 fn is_informative(metric: &'static Metric, a: &Report, b: &Report) -> bool {
     let has_events = |side: &&Report| {
-        if metric.is_problem() {
+        if metric.is_guarded() {
             side.occurrences(metric) > 0
         } else {
             side.view(metric).count() > 0

@@ -32,7 +32,7 @@ impl Report {
     /// Returns how often a metric went wrong: the value of a counter, or the number of samples that
     /// never completed. The result is 0 unless the metric's role is `Problem`.
     pub fn occurrences(&self, metric: &Metric) -> u64 {
-        match self.metrics.get(metric.name).filter(|_| metric.is_problem() && self.has(metric)) {
+        match self.metrics.get(metric.name).filter(|_| metric.is_guarded() && self.has(metric)) {
             None => 0,
             Some(Summary::Trend(trend)) => trend.missing,
             Some(Summary::Counter(_))

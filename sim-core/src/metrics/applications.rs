@@ -18,7 +18,7 @@ metrics! {
         Trend Nanoseconds Broadcasts Lower [] [BROADCASTS] None Diagnostic
         "broadcast to 99.9%" "time until a broadcast reaches 99.9% of nodes" }
     BROADCAST_T100 "broadcast.t100" { Trend Nanoseconds Broadcasts Lower [Median] [BROADCASTS] None
-        Problem(Unlisted "Broadcast" "incomplete broadcast" "never reached all nodes")
+        Symptom(Unlisted "Broadcast" "incomplete broadcast" "never reached all nodes")
         "broadcast to all nodes" "time until a broadcast reaches all nodes" }
 
     [Alertmanager]
@@ -34,7 +34,7 @@ metrics! {
         Trend Nanoseconds SilenceDelivery Lower [] [SILENCES] None Diagnostic
         "silence delivery to 99.9%" "time until a silence reaches 99.9% of nodes" }
     SILENCES_T100 "silences.t100" { Trend Nanoseconds SilenceDelivery Lower [Median] [SILENCES] None
-        Problem(Unlisted "Silence" "incomplete silence" "never reached all nodes")
+        Symptom(Unlisted "Silence" "incomplete silence" "never reached all nodes")
         "silence delivery to all peers" "time until a silence reaches all nodes" }
 
     [Ring]
@@ -47,7 +47,7 @@ metrics! {
     RING_T999 "ring.t999" { Trend Nanoseconds RingUpdates Lower [] [RING] None Diagnostic
         "ring update to 99.9%" "time until a ring change reaches 99.9% of nodes" }
     RING_T100 "ring.t100" { Trend Nanoseconds RingUpdates Lower [Median] [RING] None
-        Problem(Unlisted "Ring change" "incomplete ring change" "never reached all nodes")
+        Symptom(Unlisted "Ring change" "incomplete ring change" "never reached all nodes")
         "ring update to all nodes" "time until a ring change reaches all nodes" }
 
     [Docker]
@@ -65,18 +65,18 @@ metrics! {
         "DNS update to 99.9%" "time until a new container's endpoint reaches 99.9% of nodes" }
     ENDPOINTS_T100 "endpoints.t100" {
         Trend Nanoseconds NewContainers Lower [Median] [ENDPOINTS] None
-        Problem(Unlisted "New container" "incomplete DNS update" "never reached all nodes")
+        Symptom(Unlisted "New container" "incomplete DNS update" "never reached all nodes")
         "DNS update to all nodes" "time until a new container's endpoint reaches all nodes" }
 
     [Custom]
     DIRECT_T100 "direct.t100" { Trend Nanoseconds DirectMessages Lower [Median] [DIRECT] None
-        Problem(Unlisted "Direct message" "undelivered message" "never arrived")
+        Symptom(Unlisted "Direct message" "undelivered message" "never arrived")
         "direct message delivery" "time until a direct message reaches its recipient" }
 
     [Docker]
     ENDPOINTS_SYNC_TIME "endpoints.sync.time" {
         Trend Nanoseconds NetworkJoins Lower [Median] [] None
-        Problem(Unlisted "Network join" "incomplete container sync" "never arrived")
+        Symptom(Unlisted "Network join" "incomplete container sync" "never arrived")
         "DNS sync time after joining"
         "time from a node joining a network until its DNS returns a container that was already there" }
     ENDPOINTS_STALE_TIME "endpoints.stale.time" {
@@ -91,7 +91,7 @@ metrics! {
     [Alertmanager]
     NOTIFICATIONS_TIME "notifications.time" {
         Trend Nanoseconds NotificationTime Lower [Median] [NOTIFICATIONS] None
-        Problem(Unlisted "Notification" "unsent notification" "never went out")
+        Symptom(Unlisted "Notification" "unsent notification" "never went out")
         "notification time" "time from an alert group firing until its first notification is sent" }
     NOTIFICATIONS_DUPLICATES_AFTER "notifications.duplicates.after" {
         Trend Nanoseconds Duplicates Lower [] [] None Diagnostic
@@ -113,7 +113,7 @@ counters! {
     [Custom]
     broadcast_missed: BROADCAST_MISSED "broadcast.missed" {
         Counter(PerNodeHour) Count MissedBroadcasts Lower [Rate] [BROADCASTS] None
-        Problem(PerObserver "Missed broadcasts" "missed broadcast"
+        Symptom(PerObserver "Missed broadcasts" "missed broadcast"
             "a node did not receive a broadcast in time")
         "missed broadcasts" "times that a running, reachable node never received a broadcast" }
     broadcast_pushpull: BROADCAST_PUSHPULL "broadcast.pushpull" {
@@ -122,18 +122,18 @@ counters! {
         "times that a node first received a broadcast through push/pull sync" }
     direct_missed: DIRECT_MISSED "direct.missed" {
         Counter(Total) Count LostMessages Lower [Count] [DIRECT] None
-        Problem(PerObserver "Lost messages" "lost message"
+        Symptom(PerObserver "Lost messages" "lost message"
             "a node did not receive a direct message in time")
         "lost direct messages" "direct messages that never reached a running, reachable recipient" }
 
     [Applications]
     messages_dropped: MESSAGES_DROPPED "messages.dropped" {
         Counter(PerNodeHour) Count DroppedMessages Lower [Rate] [] None
-        Problem(Unlisted "Dropped messages" "dropped message" "an application queue was full")
+        Symptom(Unlisted "Dropped messages" "dropped message" "an application queue was full")
         "dropped application messages" "application messages dropped because a queue was full" }
     messages_pruned: MESSAGES_PRUNED "messages.pruned" {
         Counter(PerNodeHour) Count PrunedBroadcasts Lower [Rate] [] None
-        Problem(Unlisted "Dropped broadcasts" "dropped broadcast" "the queue exceeded its limit")
+        Symptom(Unlisted "Dropped broadcasts" "dropped broadcast" "the queue exceeded its limit")
         "pruned broadcasts" "application broadcasts pruned because the queue exceeded its limit" }
     messages_unsent: MESSAGES_UNSENT "messages.unsent" {
         Counter(PerNodeHour) Count DroppedMessages Lower [] [] None Diagnostic
@@ -144,11 +144,11 @@ counters! {
         "silences" "silences created" }
     silences_late: SILENCES_LATE "silences.late" {
         Counter(ShareOf(SILENCES)) Count LateSilences Lower [Share] [SILENCES] None
-        Problem(Unlisted "Late silences" "late silence" "reached a peer late or never")
+        Symptom(Unlisted "Late silences" "late silence" "reached a peer late or never")
         "late silences" "silences that reached some peer after they were due, or never" }
     silences_missed: SILENCES_MISSED "silences.missed" {
         Counter(PerNodeHour) Count MissedSilences Lower [Rate] [SILENCES] None
-        Problem(PerObserver "Missed silences" "missed silence"
+        Symptom(PerObserver "Missed silences" "missed silence"
             "a node did not receive a silence in time")
         "missed silences" "times that a running, reachable peer never received a silence" }
     notifications: NOTIFICATIONS "notifications" {
@@ -156,7 +156,7 @@ counters! {
         "notifications" "notifications sent, excluding duplicates" }
     notifications_duplicates: NOTIFICATIONS_DUPLICATES "notifications.duplicates" {
         Counter(ShareOf(NOTIFICATIONS)) Count Duplicates Lower [Share] [NOTIFICATIONS] None
-        Problem(Unlisted "Duplicates" "duplicate notification" "of notifications were sent twice")
+        Symptom(Unlisted "Duplicates" "duplicate notification" "of notifications were sent twice")
         "duplicate notifications" "notifications sent more than once" }
     notifications_missed: NOTIFICATIONS_MISSED "notifications.missed" {
         Counter(ShareOf(NOTIFICATIONS NOTIFICATIONS_MISSED)) Count MissedNotifications Lower [Share]
@@ -173,47 +173,47 @@ counters! {
     [Ring]
     ring_missed: RING_MISSED "ring.missed" {
         Counter(PerNodeHour) Count MissedRingUpdates Lower [Rate] [RING] None
-        Problem(PerObserver "Missed ring changes" "missed ring change"
+        Symptom(PerObserver "Missed ring changes" "missed ring change"
             "a node did not receive a ring change in time")
         "missed ring updates" "times that a running, reachable node never received a ring change" }
     ring_unhealthy: RING_UNHEALTHY "ring.unhealthy" {
         Counter(PerNodeHour) Count UnhealthyInstances Lower [Rate] [] None
-        Problem(Unlisted "Falsely unhealthy" "falsely unhealthy instance"
+        Symptom(Unlisted "Falsely unhealthy" "falsely unhealthy instance"
             "a node saw a running instance as unhealthy")
         "falsely unhealthy instances"
         "times that a node considered a running ring instance unhealthy" }
     ring_gone: RING_GONE "ring.gone" {
         Counter(Total) Count StaleInstances Lower [Count] [] Some(Stop)
-        Problem(PerIncident "Leftover instances" "leftover ring instance"
+        Symptom(PerIncident "Leftover instances" "leftover ring instance"
             "a stopped instance was still in the ring at the end")
         "stale ring instances"
         "stopped instances still in at least one node's ring at the end of the run" }
     ring_quorum_lost: RING_QUORUM_LOST "ring.quorum_lost" {
         Counter(Total) Count QuorumLoss Lower [Count] [] None
-        Problem(PerIncident "Write quorum lost" "write quorum failure"
+        Symptom(PerIncident "Write quorum lost" "write quorum failure"
             "too few healthy ring instances for some writes")
         "write quorum failures"
         "periods in which a node's ring had too few healthy instances for some writes" }
     ring_dropped: RING_DROPPED "ring.dropped" {
         Counter(PerNodeHour) Count UnhealthyInstances Lower [Rate] [] None
-        Problem(Unlisted "Dropped packets" "dropped ring packet"
+        Symptom(Unlisted "Dropped packets" "dropped ring packet"
             "all of a node's writers were busy")
         "dropped ring packets" "gossip packets dropped because all of a node's writers were busy" }
 
     [Docker]
     endpoints_missed: ENDPOINTS_MISSED "endpoints.missed" {
         Counter(PerNodeHour) Count MissedContainers Lower [Rate] [ENDPOINTS] None
-        Problem(PerObserver "Missed containers" "missed container"
+        Symptom(PerObserver "Missed containers" "missed container"
             "a node did not learn of a container in time")
         "missed DNS updates"
         "times that a running, reachable node never learned of a container on its network" }
     endpoints_stale: ENDPOINTS_STALE "endpoints.stale" {
         Counter(PerNodeHour) Count StaleContainers Lower [Rate] [] Some(Container)
-        Problem(PerObserver "Stale DNS" "stale DNS record" "container gone or unreachable")
+        Symptom(PerObserver "Stale DNS" "stale DNS record" "container gone or unreachable")
         "stale DNS records" "times that a node's DNS returned a stopped or unreachable container" }
     endpoints_lost: ENDPOINTS_LOST "endpoints.lost" {
         Counter(PerNodeHour) Count LostContainers Lower [Rate] [ENDPOINTS] None
-        Problem(PerObserver "Missing from DNS" "missing DNS record" "running container")
+        Symptom(PerObserver "Missing from DNS" "missing DNS record" "running container")
         "containers dropped from DNS"
         "times that a node's DNS stopped returning a running container" }
     bulk_sync_bytes: BULK_SYNC_BYTES "bulk_sync.bytes" {

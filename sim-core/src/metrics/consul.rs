@@ -6,21 +6,21 @@ metrics! {
 
     [Servers]
     WRITES_OUTAGE "writes.outage" { Trend Nanoseconds Writes Lower [Median] [WRITES] None
-        Problem(Unlisted "Write outage" "lasting write outage" "lasted until the end")
+        Symptom(Unlisted "Write outage" "lasting write outage" "lasted until the end")
         "write outage time" "longest time in a run for which a client could not write" }
     LEADER_ELECTION_TIME "leader.election_time" {
         Trend Nanoseconds Leadership Lower [Median] [] None
-        Problem(Unlisted "Election time" "failed election" "never elected a leader")
+        Symptom(Unlisted "Election time" "failed election" "never elected a leader")
         "election time" "time from losing a leader until a server is elected" }
     LEADER_DOWNTIME "leader.downtime" { Trend Nanoseconds Leadership Lower [Median] [] None
-        Problem(Unlisted "Time without leader" "leaderless run" "ended without a leader")
+        Symptom(Unlisted "Time without leader" "leaderless run" "ended without a leader")
         "leaderless time" "total time in a run without a leader, in the worst datacenter" }
     CLIENTS_DETECTION "clients.detection" { Trend Nanoseconds ClientDetection Lower [Median] [] None
-        Problem(Unlisted "Client detection" "undetected client" "never marked down")
+        Symptom(Unlisted "Client detection" "undetected client" "never marked down")
         "client detection time" "time from stopping a Nomad client until it is marked down" }
     WAN_DETECTION "wan.detection" {
         Trend Nanoseconds WanDetection Lower [Median] [] Some(SeparateClusters)
-        Problem(Unlisted "WAN detection" "undetected WAN crash" "never detected in the WAN pool")
+        Symptom(Unlisted "WAN detection" "undetected WAN crash" "never detected in the WAN pool")
         "WAN failure detection"
         "time from a server's crash until all servers in the WAN pool mark it dead" }
     WRITES_UNAVAILABLE "writes.unavailable" { Gauge Share Writes Lower [Mean] [WRITES] None Outcome
@@ -48,7 +48,7 @@ counters! {
         "successful writes" "client writes that succeeded" }
     writes_failed: WRITES_FAILED "writes.failed" {
         Counter(ShareOf(WRITES WRITES_FAILED)) Count Writes Lower [Share] [WRITES] None
-        Problem(Unlisted "Write availability" "failed write" "a write returned an error")
+        Symptom(Unlisted "Write availability" "failed write" "a write returned an error")
         "failed writes" "client writes that returned an error" }
     elections: LEADER_ELECTIONS "leader.elections" {
         Counter(PerNodeHour) Count Leadership Lower [] [] None Outcome
@@ -78,7 +78,7 @@ metrics! {
 
     [Dns]
     DNS_STALE_TIME "dns.stale_time" { Trend Nanoseconds DnsStaleness Lower [Median P99] [DNS] None
-        Problem(Unlisted "Dead in DNS" "lasting stale DNS answer" "never left DNS")
+        Symptom(Unlisted "Dead in DNS" "lasting stale DNS answer" "never left DNS")
         "DNS stale time" "time for which DNS returns a dead instance" }
     DNS_STALE_TIME_DETECTION "dns.stale_time.detection" {
         Trend Nanoseconds DnsStaleness Lower [] [DNS] None Outcome
@@ -94,25 +94,25 @@ metrics! {
         Trend Nanoseconds DnsStaleness Lower [] [DNS] None Outcome
         "TTL stage time" "part of the stale time for which the resolver caches the old answer" }
     DNS_MISSING_TIME "dns.missing_time" { Trend Nanoseconds MissingInstances Lower [Median] [] None
-        Problem(Unlisted "Missing from DNS" "lasting DNS omission"
+        Symptom(Unlisted "Missing from DNS" "lasting DNS omission"
             "ended with a healthy instance missing")
         "DNS missing time" "longest time in a run for which DNS omits a healthy instance" }
     DNS_RECOVERY_TIME "dns.recovery_time" {
         Trend Nanoseconds MissingInstances Lower [Median] [] None
-        Problem(Unlisted "Return to DNS" "missed DNS return" "never returned to DNS")
+        Symptom(Unlisted "Return to DNS" "missed DNS return" "never returned to DNS")
         "DNS return time" "time from an instance's recovery until it stays in DNS" }
     DNS_QUERY_TIME "dns.query_time" {
         Trend Nanoseconds SlowDnsQueries Lower [] [DNS_QUERIES] None Outcome
         "longest DNS query time" "longest DNS query in a run" }
     CATALOG_REMOVAL_TIME "catalog.removal_time" {
         Trend Nanoseconds Deregistration Lower [Median] [] None
-        Problem(Unlisted "Deregistration" "missed deregistration" "never left the catalog")
+        Symptom(Unlisted "Deregistration" "missed deregistration" "never left the catalog")
         "deregistration time" "time from an instance's failure until it is deregistered" }
 
     [Locks]
     LOCKS_FAILOVER_TIME "locks.failover_time" {
         Trend Nanoseconds LockFailover Lower [Median] [FAILOVERS] None
-        Problem(Unlisted "Lock failover" "failed lock failover" "never had a working holder again")
+        Symptom(Unlisted "Lock failover" "failed lock failover" "never had a working holder again")
         "lock failover time" "time from a holder's failure until the lock has a working holder" }
     LOCKS_RELEASE_TIME "locks.release_time" {
         Trend Nanoseconds LockFailover Lower [] [] None Outcome
@@ -120,7 +120,7 @@ metrics! {
     LOCKS_STOP_TIME "locks.stop_time" { Trend Nanoseconds TwoHolders Lower [] [] None Outcome
         "holder stop time" "time from a holder's failure until it notices and stops" }
     LOCKS_OVERLAP_TIME "locks.overlap_time" { Trend Nanoseconds TwoHolders Lower [Median] [] None
-        Problem(Unlisted "Lock overlap" "lasting lock overlap" "ended with two holders")
+        Symptom(Unlisted "Lock overlap" "lasting lock overlap" "ended with two holders")
         "lock overlap time" "total time in a run for which a lock has two holders" }
 }
 
@@ -135,16 +135,16 @@ counters! {
     failed: DNS_FAILED "dns.failed" {
         Counter(ShareOf(DNS_QUERIES DNS_FAILED)) Count FailedDnsQueries Lower [Share] [DNS_QUERIES]
         None
-        Problem(Unlisted "Failed DNS queries" "failed DNS query"
+        Symptom(Unlisted "Failed DNS queries" "failed DNS query"
             "a query returned an error or never ended")
         "failed DNS queries" "DNS queries that returned an error or never ended" }
     hanging: DNS_HANGING "dns.hanging" {
         Counter(ShareOf(DNS_QUERIES DNS_FAILED)) Count SlowDnsQueries Lower [Share] [DNS_QUERIES]
         None
-        Problem(Unlisted "Hanging DNS queries" "hanging DNS query" "took over 1s")
+        Symptom(Unlisted "Hanging DNS queries" "hanging DNS query" "took over 1s")
         "hanging DNS queries" "DNS queries that took longer than 1s" }
     missed: DNS_MISSED "dns.missed" { Counter(Total) Count MissedDnsChanges Lower [Count] [DNS] None
-        Problem(Unlisted "Missed DNS changes" "missed DNS change"
+        Symptom(Unlisted "Missed DNS changes" "missed DNS change"
             "a resolver never saw a failure or a recovery")
         "missed DNS changes" "failures and recoveries of instances that a resolver never saw" }
 }

@@ -9,10 +9,10 @@ metrics! {
         Trend Nanoseconds Detection Lower [] [DETECTIONS] None Outcome
         "first suspicion" "time from a crash until the first node suspects it" }
     DETECTION_FIRST "detection.first" { Trend Nanoseconds Detection Lower [Median] [DETECTIONS] None
-        Problem(Unlisted "First detection" "undetected crash" "went undetected")
+        Symptom(Unlisted "First detection" "undetected crash" "went undetected")
         "first detection" "time from a crash until the first node marks it dead" }
     DETECTION_ALL "detection.all" { Trend Nanoseconds Detection Lower [Median P99] [DETECTIONS] None
-        Problem(Unlisted "Failure detection" "incomplete detection" "never reached all nodes")
+        Symptom(Unlisted "Failure detection" "incomplete detection" "never reached all nodes")
         "failure detection" "time from a crash until all reachable nodes mark it dead" }
     DISSEMINATION_T50 "dissemination.t50" {
         Trend Nanoseconds Dissemination Lower [Median] [UPDATES] None Outcome
@@ -28,15 +28,15 @@ metrics! {
         "dissemination to 99.9%" "time until an update reaches 99.9% of nodes" }
     DISSEMINATION_T100 "dissemination.t100" {
         Trend Nanoseconds Dissemination Lower [Median] [UPDATES] None
-        Problem(Unlisted "Dissemination (all)" "incomplete update" "never reached all nodes")
+        Symptom(Unlisted "Dissemination (all)" "incomplete update" "never reached all nodes")
         "dissemination to all nodes" "time until an update reaches all nodes" }
     CONVERGENCE "convergence" { Trend Nanoseconds Convergence Lower [Median] [] None
-        Problem(Unlisted "Convergence time" "unconverged run"
+        Symptom(Unlisted "Convergence time" "unconverged run"
             "never converged: views are wrong or split at the end")
         "convergence time"
         "longest time from a change until all member lists are correct and stay correct" }
     HEAL "heal" { Trend Nanoseconds Recovery Lower [Median] [] None
-        Problem(Unlisted "Partition recovery" "unhealed partition" "never healed")
+        Symptom(Unlisted "Partition recovery" "unhealed partition" "never healed")
         "heal time" "time from the end of a partition until both sides see each other as alive" }
     REFUTATION_TIME "refutation.time" {
         Trend Nanoseconds Suspicions Lower [Median] [] None Diagnostic
@@ -93,13 +93,13 @@ counters! {
         "false-positive records where both the node and the observer were healthy" }
     post_partition: POST_PARTITION_FALSE_POSITIVES "post_partition.records" {
         Counter(PerNodeHour) Count PostPartition Lower [Rate] [] None
-        Problem(PerObserver "Post-partition" "post-partition false positive"
+        Symptom(PerObserver "Post-partition" "post-partition false positive"
             "false positives after a partition or restart")
         "post-partition false positives"
         "times that an observer marked a reachable node dead because of an earlier partition or restart" }
     partition_deaths: PARTITION_DEATHS "partition_deaths" {
         Counter(PerNodeHour) Count PartitionDeaths Lower [Rate] [] None
-        Problem(PerIncident "Partition deaths" "partition death"
+        Symptom(PerIncident "Partition deaths" "partition death"
             "a running node was declared dead in a partition")
         "partition deaths"
         "times that a running node was declared dead across a partition, counted once per incident" }
@@ -118,12 +118,12 @@ counters! {
         "times that a node raised its incarnation number to refute a suspect or dead message" }
     resurrections: RESURRECTIONS "resurrections" {
         Counter(PerNodeHour) Count Flapping Lower [Rate] [] None
-        Problem(Unlisted "Flapping" "flap" "a node was marked dead, then alive again")
+        Symptom(Unlisted "Flapping" "flap" "a node was marked dead, then alive again")
         "resurrections"
         "times that a dead or left member was marked alive again without a restart" }
     missed: MISSED "missed" {
         Counter(PerNodeHour) Count MissedUpdates Lower [Rate] [DETECTIONS UPDATES] None
-        Problem(PerObserver "Missed updates" "missed update"
+        Symptom(PerObserver "Missed updates" "missed update"
             "a node did not receive an update in time")
         "missed updates"
         "times that a running, reachable node never learned of a membership change" }
@@ -132,17 +132,17 @@ counters! {
         "changes learned by push/pull" "member state changes learned through push/pull sync" }
     left_as_failed: LEFT_AS_FAILED "left_as_failed" {
         Counter(Total) Count MissedLeaves Lower [Count] [] Some(Leave)
-        Problem(PerIncident "Missed leaves" "missed leave"
+        Symptom(PerIncident "Missed leaves" "missed leave"
             "a node recorded a graceful leave as a failure")
         "leaves seen as failures" "graceful leaves that at least one node recorded as a failure" }
     name_conflicts: NAME_CONFLICTS "name_conflicts" {
         Counter(PerNodeHour) Count NameConflicts Lower [Rate] [] None
-        Problem(PerObserver "Name conflicts" "name conflict"
+        Symptom(PerObserver "Name conflicts" "name conflict"
             "alive message rejected: name in use at another address")
         "name conflicts" "alive messages rejected because the name is in use at another address" }
     agent_shutdowns: AGENT_SHUTDOWNS "agent_shutdowns" {
         Counter(Total) Count NameConflicts Lower [Count] [] None
-        Problem(Unlisted "Agent shutdowns" "agent shutdown"
+        Symptom(Unlisted "Agent shutdowns" "agent shutdown"
             "an agent lost a name conflict vote and quit")
         "agent shutdowns" "Serf agents that quit after losing a name conflict vote" }
     probes_sent: PROBES_SENT "probes.sent" {
@@ -162,7 +162,7 @@ counters! {
         "suspicion timeouts" "suspicion timers that expired and marked a member dead" }
     queue_dropped: QUEUE_DROPPED "queue.dropped" {
         Counter(PerNodeHour) Count DroppedMessages Lower [Rate] [] None
-        Problem(Unlisted "Dropped gossip" "dropped gossip message"
+        Symptom(Unlisted "Dropped gossip" "dropped gossip message"
             "a node's handoff queue was full")
         "dropped messages" "messages dropped because the handoff queue was full" }
     queue_replaced: QUEUE_REPLACED "queue.replaced" {
@@ -224,10 +224,10 @@ counters! {
         Counter(PerNodeHour) Count Joins Lower [] [] None Diagnostic
         "failed join attempts" "attempts of `retry_join` that reached no node" }
     abandoned: JOINS_ABANDONED "joins.abandoned" { Counter(Total) Count Joins Lower [Count] [] None
-        Problem(Unlisted "Failed joins" "abandoned join" "an agent gave up")
+        Symptom(Unlisted "Failed joins" "abandoned join" "an agent gave up")
         "abandoned joins" "processes that exited because `retry_join` used up its attempts" }
     refused: MERGES_REFUSED "merges.refused" { Counter(Total) Count Joins Lower [Count] [] None
-        Problem(Unlisted "Refused merges" "refused merge" "foreign datacenter or duplicate node ID")
+        Symptom(Unlisted "Refused merges" "refused merge" "foreign datacenter or duplicate node ID")
         "refused merges" "member lists refused for a foreign datacenter or a duplicate node ID" }
 }
 
@@ -237,7 +237,7 @@ metrics! {
 
     [RealAgents]
     REAL_REFUTATION "real.refutation" { Trend Nanoseconds RealAgents Lower [Median] [] None
-        Problem(Unlisted "Agent refutation" "unrefuted suspicion" "never refuted")
+        Symptom(Unlisted "Agent refutation" "unrefuted suspicion" "never refuted")
         "real agent refutation time"
         "time from the first suspicion of a real agent until a node accepts its refutation" }
     REAL_SUSPICIONS "real.suspicions" {
@@ -253,7 +253,7 @@ metrics! {
         Gauge BytesPerSecond RealAgents Lower [] [] None Diagnostic
         "real agent inbound bandwidth" "payload bytes received per real agent per second" }
     REAL_LAG "real.lag" { Gauge Nanoseconds RealAgents Lower [Max] [] None
-        Problem(Unlisted "Simulation lag" "the simulation fell behind the clock"
+        Symptom(Unlisted "Simulation lag" "the simulation fell behind the clock"
             "the results are unreliable")
         "simulation lag" "how far the simulation was behind the clock" }
 }

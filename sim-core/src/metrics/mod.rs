@@ -134,19 +134,20 @@ pub enum Better {
 /// How much a metric matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricRole {
-    /// A result that can go wrong: a counter that should be zero, a time that should end, or a
-    /// level that has a limit. Only these metrics can be problems in a run's summary, and every
-    /// comparison, sweep and search considers them.
-    Problem(Problem),
+    /// A counter in [`PROBLEMS`]. Only these metrics prevent "no problems found".
+    Problem(Wording),
+    /// A measurement that can go wrong without harm: a counter that is usually zero, or a time that
+    /// usually ends. A summary shows it, and every comparison, sweep and search guards it.
+    Symptom(Wording),
     /// A result in its own right. A comparison names it if it changes.
     Outcome,
-    /// A cause or symptom of other results. A comparison lists it only with `--full`.
+    /// A cause or detail of other results. A comparison lists it only with `--full`.
     Diagnostic,
 }
 
-/// How the summary of a run presents a problem.
+/// How the summary of a run presents a problem or a symptom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct Wording {
     /// Whether the summary lists individual cases.
     pub cases: Cases,
     /// The label of the row, at most 19 characters long.
@@ -183,7 +184,12 @@ impl Metric {
         matches!(self.role, MetricRole::Problem(_))
     }
 
-    /// Returns the wording of a problem.
+    /// Returns whether the metric is a problem or a symptom.
+    pub const fn is_guarded(&self) -> bool {
+        matches!(self.role, MetricRole::Problem(_) | MetricRole::Symptom(_))
+    }
+
+    /// Returns the wording of a problem or a symptom.
     ///
     /// # Panics
     ///
@@ -191,12 +197,12 @@ impl Metric {
     ///
     /// ```compile_fail,E0080
     /// use wavetank_sim_core::metrics;
-    /// const LABEL: &str = metrics::PACKETS_SENT.problem().label;
+    /// const LABEL: &str = metrics::PACKETS_SENT.wording().label;
     /// ```
-    pub const fn problem(&self) -> Problem {
+    pub const fn wording(&self) -> Wording {
         match self.role {
-            MetricRole::Problem(problem) => problem,
-            _ => panic!("a metric that is listed as a problem must have the role `Problem`"),
+            MetricRole::Problem(wording) | MetricRole::Symptom(wording) => wording,
+            _ => panic!("only problems and symptoms have a wording"),
         }
     }
 
@@ -273,7 +279,16 @@ mod tests {
             for aggregate in declared.aggregates {
                 Threshold::parse(declared.name, &format!("{aggregate} >= 0")).expect("it applies");
             }
-            assert!(!declared.is_problem() || declared.problem().label.len() <= 19, "{declared:?}");
+            assert!(!declared.is_guarded() || declared.wording().label.len() <= 19, "{declared:?}");
         }
+    }
+
+    #[test]
+    fn the_list_of_problems_has_each_counter_with_that_role_once() {
+        for &declared in METRICS.iter() {
+            let listed = PROBLEMS.iter().filter(|metric| **metric == declared).count();
+            assert_eq!(listed, usize::from(declared.is_problem()), "{declared:?}");
+        }
+        assert!(PROBLEMS.iter().all(|metric| metric.kind == MetricKind::Counter));
     }
 }

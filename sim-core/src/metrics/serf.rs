@@ -14,7 +14,7 @@ metrics! {
     EVENT_T999 "event.t999" { Trend Nanoseconds EventDelivery Lower [] [EVENTS] None Outcome
         "event delivery to 99.9%" "time until a user event reaches 99.9% of nodes" }
     EVENT_T100 "event.t100" { Trend Nanoseconds EventDelivery Lower [Median] [EVENTS] None
-        Problem(Unlisted "User event" "incomplete user event" "never reached all nodes")
+        Symptom(Unlisted "User event" "incomplete user event" "never reached all nodes")
         "event delivery to all nodes" "time until a user event reaches all nodes" }
     QUERY_T50 "query.t50" { Trend Nanoseconds QueryDelivery Lower [] [QUERIES] None Diagnostic
         "query delivery to 50%" "time until a query reaches 50% of nodes" }
@@ -25,7 +25,7 @@ metrics! {
     QUERY_T999 "query.t999" { Trend Nanoseconds QueryDelivery Lower [] [QUERIES] None Diagnostic
         "query delivery to 99.9%" "time until a query reaches 99.9% of nodes" }
     QUERY_T100 "query.t100" { Trend Nanoseconds QueryDelivery Lower [Median] [QUERIES] None
-        Problem(Unlisted "Query" "incomplete query" "never reached all nodes")
+        Symptom(Unlisted "Query" "incomplete query" "never reached all nodes")
         "query delivery to all nodes" "time until a query reaches all nodes" }
     QUERY_ACK_TIME "query.ack.time" { Trend Nanoseconds QueryReplies Lower [P99] [ACKS] None Outcome
         "query ack time" "time from sending a query until an ack arrives within the timeout" }
@@ -69,7 +69,7 @@ counters! {
     [Serf]
     event_missed: EVENT_MISSED "event.missed" {
         Counter(PerNodeHour) Count MissedEvents Lower [Rate] [EVENTS] None
-        Problem(PerObserver "Missed events" "missed event"
+        Symptom(PerObserver "Missed events" "missed event"
             "a node did not receive an event in time")
         "missed events" "times that a running, reachable node never received a user event" }
     event_pushpull: EVENT_PUSHPULL "event.pushpull" {
@@ -78,7 +78,7 @@ counters! {
         "times that a node first received a user event through push/pull sync" }
     query_missed: QUERY_MISSED "query.missed" {
         Counter(PerNodeHour) Count MissedQueries Lower [Rate] [QUERIES] None
-        Problem(PerObserver "Missed queries" "missed query"
+        Symptom(PerObserver "Missed queries" "missed query"
             "a node did not receive a query in time")
         "missed queries" "times that a running, reachable node never received a query" }
     query_acks: QUERY_ACKS "query.acks" {
@@ -86,22 +86,22 @@ counters! {
         "on-time query acks" "query acks received within the timeout" }
     query_acks_late: QUERY_ACKS_LATE "query.acks.late" {
         Counter(PerNodeHour) Count QueryReplies Lower [Rate] [ACKS] None
-        Problem(Unlisted "Query acks" "late or missing ack" "arrived after the timeout")
+        Symptom(Unlisted "Query acks" "late or missing ack" "arrived after the timeout")
         "late query acks" "query acks received after the timeout" }
     query_acks_missing: QUERY_ACKS_MISSING "query.acks.missing" {
         Counter(PerNodeHour) Count QueryReplies Lower [Rate] [ACKS] None
-        Problem(Unlisted "Query acks" "late or missing ack" "never arrived")
+        Symptom(Unlisted "Query acks" "late or missing ack" "never arrived")
         "missing query acks" "expected query acks that never arrived" }
     query_responses: QUERY_RESPONSES "query.responses" {
         Counter(PerNodeHour) Count QueryReplies Higher [Rate] [QUERIES] None Outcome
         "on-time query responses" "query responses received within the timeout" }
     query_responses_late: QUERY_RESPONSES_LATE "query.responses.late" {
         Counter(PerNodeHour) Count QueryReplies Lower [Rate] [RESPONSES] None
-        Problem(Unlisted "Query responses" "late or missing response" "arrived after the timeout")
+        Symptom(Unlisted "Query responses" "late or missing response" "arrived after the timeout")
         "late query responses" "query responses received after the timeout" }
     query_responses_missing: QUERY_RESPONSES_MISSING "query.responses.missing" {
         Counter(PerNodeHour) Count QueryReplies Lower [Rate] [RESPONSES] None
-        Problem(Unlisted "Query responses" "late or missing response" "never arrived")
+        Symptom(Unlisted "Query responses" "late or missing response" "never arrived")
         "missing query responses" "query responses that were sent but never arrived" }
     query_duplicates: QUERY_DUPLICATES "query.duplicates" {
         Counter(PerNodeHour) Count QueryReplies Lower [] [ACKS RESPONSES] None Diagnostic
@@ -112,12 +112,12 @@ counters! {
         "member failures after which at least one node saw the member rejoin within the flap timeout" }
     stuck_leaving: STUCK_LEAVING "stuck_leaving" {
         Counter(Total) Count StuckLeaves Lower [Count] [] Some(LeaveIntent)
-        Problem(PerIncident "Stuck leaving" "stuck leave"
+        Symptom(PerIncident "Stuck leaving" "stuck leave"
             "a running node was still marked leaving at the end")
         "stuck leaves" "running members wrongly listed as leaving at the end of the run" }
     queue_pruned: QUEUE_PRUNED "queue.pruned" {
         Counter(PerNodeHour) Count DroppedMessages Lower [Rate] [] None
-        Problem(Unlisted "Pruned messages" "pruned Serf message" "a Serf queue exceeded its limit")
+        Symptom(Unlisted "Pruned messages" "pruned Serf message" "a Serf queue exceeded its limit")
         "pruned Serf messages" "Serf messages pruned because a queue exceeded its limit" }
     keys_failed: KEYS_FAILED "keys.failed" {
         Counter(Total) Count Keys Lower [Count] [] Some(KeyOperation)

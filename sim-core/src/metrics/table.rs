@@ -61,7 +61,7 @@ macro_rules! metric {
                 aggregates: &[$($crate::threshold::Aggregate::$aggregate),*],
                 families: &[$(&metrics::family::$family),*],
                 precondition: $option $((metrics::Precondition::$precondition))?,
-                role: metrics::MetricRole::$role $((metrics::Problem {
+                role: metrics::MetricRole::$role $((metrics::Wording {
                     cases: metrics::Cases::$cases,
                     label: $label,
                     noun: $singular,

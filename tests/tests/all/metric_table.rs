@@ -16,6 +16,7 @@ fn the_documentation_lists_all_metrics() {
     for metric in metrics {
         let role = match metric.role {
             MetricRole::Problem(_) => "Problem",
+            MetricRole::Symptom(_) => "Symptom",
             MetricRole::Outcome => "Outcome",
             MetricRole::Diagnostic => "Diagnostic",
         };

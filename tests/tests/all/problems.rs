@@ -21,7 +21,7 @@ use wavetank_sim_core::{
 const SECOND: u64 = 1_000_000_000;
 
 fn problems() -> impl Iterator<Item = &'static Metric> {
-    METRICS.iter().copied().filter(|metric| metric.is_problem())
+    METRICS.iter().copied().filter(|metric| metric.is_guarded())
 }
 
 /// The state of the metric that a test is about.
@@ -61,7 +61,7 @@ fn report(subject: &Metric, state: State) -> Report {
                 MetricKind::Counter => {
                     let count = match metric {
                         _ if is_bad => 5 + seed % 2,
-                        _ if metric.is_problem() || metric == &metrics::FALSE_POSITIVES_RECORDS => {
+                        _ if metric.is_guarded() || metric == &metrics::FALSE_POSITIVES_RECORDS => {
                             0
                         }
                         _ => 100,
@@ -138,7 +138,7 @@ fn a_problem_is_reported_if_only_one_side_has_its_metric() {
         let appeared = compare(&without, &bad);
         assert_eq!(appeared.tone, Tone::Bad, "{}", appeared.summary);
         assert!(appeared.summary.contains("only in B: "), "{}", appeared.summary);
-        assert!(appeared.summary.contains(metric.problem().noun), "{}", appeared.summary);
+        assert!(appeared.summary.contains(metric.wording().noun), "{}", appeared.summary);
 
         let vanished = compare(&bad, &without);
         assert_eq!(vanished.tone, Tone::Plain, "{}", vanished.summary);

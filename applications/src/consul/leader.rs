@@ -149,7 +149,7 @@ impl Leader {
         id: ServerId,
         stats: Option<Stats>,
     ) {
-        let (term, index) = raft.storage().last();
+        let (term, index) = raft.last_stored();
         let is_healthy = stats.is_some_and(|Stats { last_contact, last, .. }| {
             last_contact.is_some_and(|age| age <= config.last_contact_threshold)
                 && last.0 == term

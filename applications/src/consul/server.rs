@@ -218,7 +218,7 @@ impl Server {
                 let contact = contact.map(|contact| cx.now() - contact);
                 let stats = Stats {
                     last_contact: if self.raft.role() == Role::Leader { Some(0) } else { contact },
-                    last: self.raft.storage().last(),
+                    last: self.raft.last_stored(),
                     has_peers: !self.raft.configuration().0.is_empty(),
                 };
                 cx.reply(call, Response::Stats(stats));

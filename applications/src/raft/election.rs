@@ -49,7 +49,7 @@ impl Raft {
         if ballot != Ballot::PreVote {
             self.storage.term = term;
             self.storage.vote = Some((term, self.me.0));
-            self.store(io);
+            self.store(io, self.storage.last_index());
         }
         io.emit(Event::Entered(Role::Candidate, self.storage.term));
         for voter in self.configuration.voters().filter(|voter| voter.id != self.me.0) {
@@ -121,7 +121,7 @@ impl Raft {
             }
             _ if is_up_to_date => {
                 self.storage.vote = Some((term, candidate));
-                self.store(io);
+                self.store(io, self.storage.last_index());
                 self.last_contact = Some(io.now());
                 true
             }

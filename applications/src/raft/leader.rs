@@ -155,13 +155,31 @@ impl Raft {
     fn dispatch(&mut self, io: &mut impl Io, data: Data) -> Index {
         self.storage.log.push(Entry { term: self.storage.term, data });
         let index = self.storage.last_index();
-        self.store(io);
-        self.entries_stored(io);
+        if self.storing.is_none() {
+            self.store_batch(io);
+        }
         index
     }
 
+    /// Writes the oldest waiting proposal and up to `MaxAppendEntries` more as a group
+    /// (`raft.go: dispatchLogs`).
+    pub(super) fn store_batch(&mut self, io: &mut impl Io) {
+        self.store(io, self.storage.last_index().min(self.durable + 1 + MAX_APPEND_ENTRIES));
+        self.send_new_entries(io);
+        self.update_commit(io);
+    }
+
+    /// Drops the proposals that the leader has not started to write.
+    pub(super) fn drop_proposals(&mut self) {
+        let written = self.storing.unwrap_or(self.durable);
+        if written < self.storage.last_index() {
+            self.storage.log.truncate(written as usize);
+            self.reload_configuration();
+        }
+    }
+
     /// Sends the entries that have reached the leader's disk to all streams that are idle.
-    pub(super) fn entries_stored(&mut self, io: &mut impl Io) {
+    pub(super) fn send_new_entries(&mut self, io: &mut impl Io) {
         let State::Leader(leadership) = &mut self.state else { return };
         for follower in &mut leadership.followers {
             let is_idle = follower.append_at != NEVER && follower.append_failures == 0;
@@ -170,7 +188,6 @@ impl Raft {
             }
         }
         self.replicate(io);
-        self.update_commit(io);
     }
 
     /// Sends all heartbeats and appends that are due, and advances a leadership transfer.
@@ -274,12 +291,12 @@ impl Raft {
         self.update_commit(io);
     }
 
-    /// Commits the highest index that a quorum has stored (`commitment.go`). A leader that has
-    /// removed itself then steps down.
-    fn update_commit(&mut self, io: &mut impl Io) {
-        let State::Leader(leadership) = &self.state else { return };
-        if self.commit >= self.durable || self.storing.is_some() {
-            return;
+    /// Returns the highest index that a quorum has stored, if the leader has yet to commit it
+    /// (`commitment.go`).
+    pub(super) fn committable(&self) -> Option<Index> {
+        let State::Leader(leadership) = &self.state else { return None };
+        if self.commit >= self.durable {
+            return None;
         }
         let stored = |voter: Server| match leadership.of(voter.id) {
             Some(follower) => follower.match_index,
@@ -289,15 +306,19 @@ impl Raft {
         let quorum =
             if self.has(PlantedBug::CommitsAlone) { 1 } else { self.configuration.quorum() };
         let has_quorum = |index: &Index| indexes().filter(|other| other >= index).count() >= quorum;
-        if let Some(index) = indexes().filter(has_quorum).max()
-            && index >= leadership.first_index
-        {
-            let was_committed = self.is_configuration_committed;
-            self.advance_commit(io, index);
-            let is_removed = !self.configuration.has_vote(self.me.0);
-            if is_removed && self.is_configuration_committed && !was_committed {
-                self.become_follower(io);
-            }
+        let index = indexes().filter(has_quorum).max()?;
+        (index > self.commit && index >= leadership.first_index).then_some(index)
+    }
+
+    /// Commits what it can, unless the main thread is blocked. A leader that has removed itself then
+    /// steps down.
+    pub(super) fn update_commit(&mut self, io: &mut impl Io) {
+        let Some(index) = self.committable().filter(|_| self.storing.is_none()) else { return };
+        let was_committed = self.is_configuration_committed;
+        self.advance_commit(io, index);
+        let is_removed = !self.configuration.has_vote(self.me.0);
+        if is_removed && self.is_configuration_committed && !was_committed {
+            self.become_follower(io);
         }
     }
 

@@ -9,6 +9,7 @@
 mod election;
 mod leader;
 mod log;
+mod main_thread;
 
 use std::collections::VecDeque;
 
@@ -23,6 +24,7 @@ use wavetank_protocol::{
 use crate::program::CallId;
 use election::Election;
 use leader::Leadership;
+use main_thread::Deferred;
 
 /// The time limit of an RPC (`NetworkTransport.timeout`).
 pub const RPC_TIMEOUT: Nanos = 10 * SECOND;
@@ -232,14 +234,6 @@ pub trait Io {
     }
 }
 
-/// Work of the main thread that waits for the disk.
-#[derive(Debug)]
-enum Deferred {
-    Request(CallId, Request),
-    Reply(CallId, Response),
-    Vote(Token, Option<Response>),
-}
-
 #[derive(Debug)]
 enum State {
     Follower,
@@ -263,10 +257,12 @@ pub struct Raft {
     is_configuration_committed: bool,
     /// The main thread's timer: the heartbeat timeout, the election timeout or the lease check.
     timer: Time,
-    /// The last index that is on disk.
+    /// The last index that is on disk. A leader's log also holds the proposals that wait for it.
     durable: Index,
     /// The last index of the write in progress, which blocks the main thread.
     storing: Option<Index>,
+    /// The answer to the request that started that write.
+    held_reply: Option<(CallId, Response)>,
     deferred: VecDeque<Deferred>,
     /// When to check for a snapshot, and when the snapshot that blocks the main thread is restored.
     snapshot_at: Time,
@@ -299,6 +295,7 @@ impl Raft {
             timer: io.random_timeout(config.heartbeat_timeout),
             durable: storage.last_index(),
             storing: None,
+            held_reply: None,
             deferred: VecDeque::new(),
             snapshot_at: io.random_timeout(config.snapshot_interval),
             restored_at: NEVER,
@@ -367,13 +364,20 @@ impl Raft {
     }
 
     /// Stops the server and returns its persistent state.
-    pub fn into_storage(self) -> Storage {
+    pub fn into_storage(mut self) -> Storage {
+        self.drop_proposals();
         self.storage
     }
 
     /// Returns the persistent state.
     pub const fn storage(&self) -> &Storage {
         &self.storage
+    }
+
+    /// Returns the term and index of the last entry that is on disk (`api.go: LastIndex`).
+    pub fn last_stored(&self) -> (Term, Index) {
+        let index = self.durable.min(self.storage.last_index());
+        (self.storage.term_at(index), index)
     }
 
     /// Returns the server's ID.
@@ -428,12 +432,7 @@ impl Raft {
             self.take_snapshot();
         }
         if self.timer <= io.now() && self.storing.is_none() {
-            match self.state {
-                State::Follower => self.check_leader(io),
-                State::Candidate(_) if self.has(PlantedBug::CampaignsOnce) => self.timer = NEVER,
-                State::Candidate(_) => self.campaign(io, self.first_ballot()),
-                State::Leader(_) => self.check_lease(io),
-            }
+            self.timer_expired(io);
         }
         self.replicate(io);
     }
@@ -474,7 +473,7 @@ impl Raft {
         };
         let response = Response { term: self.storage.term, success, last_index };
         if self.storing.is_some() && !is_heartbeat {
-            self.deferred.push_front(Deferred::Reply(call, response));
+            self.held_reply = Some((call, response));
         } else {
             io.reply(call, response);
         }
@@ -493,40 +492,19 @@ impl Raft {
         }
     }
 
-    /// Handles the end of a write that [`Io::store`] left unfinished.
-    pub fn stored(&mut self, io: &mut impl Io) {
-        let Some(index) = self.storing.take() else { return };
-        self.durable = index.min(self.storage.last_index());
-        self.tally(io);
-        while self.storing.is_none()
-            && let Some(work) = self.deferred.pop_front()
-        {
-            match work {
-                Deferred::Request(call, request) => self.request(io, call, request),
-                Deferred::Reply(call, response) => io.reply(call, response),
-                Deferred::Vote(token, response) => self.response(io, token, response),
-            }
-        }
-        // Entries that were proposed in the meantime form the next batch.
-        if self.durable < self.storage.last_index() {
-            self.store(io);
-        }
-        self.entries_stored(io);
-    }
-
-    /// Writes the persistent state, unless a write is already in progress.
-    fn store(&mut self, io: &mut impl Io) {
-        let last = self.storage.last_index();
-        match self.storing {
-            None if io.store() => self.durable = last,
-            None => self.storing = Some(last),
-            Some(_) => {}
+    fn timer_expired(&mut self, io: &mut impl Io) {
+        match self.state {
+            State::Follower => self.check_leader(io),
+            State::Candidate(_) if self.has(PlantedBug::CampaignsOnce) => self.timer = NEVER,
+            State::Candidate(_) => self.campaign(io, self.first_ballot()),
+            State::Leader(_) => self.check_lease(io),
         }
     }
 
     /// Forgets the leader and becomes a follower. Only a change of role restarts the timer.
     fn become_follower(&mut self, io: &mut impl Io) {
         self.leader = None;
+        self.drop_proposals();
         match std::mem::replace(&mut self.state, State::Follower) {
             State::Follower => return,
             State::Leader(_) => self.last_contact = Some(io.now()),
@@ -571,7 +549,7 @@ impl Raft {
             self.reload_configuration();
         }
         if is_changed {
-            self.store(io);
+            self.store(io, self.storage.last_index());
         }
         self.advance_commit(io, commit.min(last_new));
         self.last_contact = Some(io.now());

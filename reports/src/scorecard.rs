@@ -58,6 +58,7 @@ const ROWS: &[(&str, &Metric, Aggregate, Shown)] = &[
     ("Locks lost", &metrics::LOCKS_LOST, Count, Shown::Measured),
     ("Writes unavailable", &metrics::WRITES_UNAVAILABLE, Mean, Shown::Measured),
     ("Longest write outage", &metrics::WRITES_OUTAGE, Median, Shown::Measured),
+    ("Write latency", &metrics::WRITES_LATENCY, Median, Shown::Measured),
     ("Time without leader", &metrics::LEADER_DOWNTIME, Median, Shown::Measured),
     ("Election time", &metrics::LEADER_ELECTION_TIME, Median, Shown::Measured),
     ("Raft violations", &metrics::RAFT_VIOLATIONS, Count, Shown::Nonzero),

@@ -5,9 +5,13 @@ use wavetank_sim_core::{
     outcome::Unit,
 };
 
-use super::{Answer, count, gauge, number, times::Timing, troubles};
+use super::{
+    Answer, count, gauge, number,
+    times::{Timing, samples},
+    troubles,
+};
 use crate::{
-    report::Report,
+    report::{P99, Report},
     units::{brief, plural},
 };
 
@@ -18,6 +22,21 @@ const TIMES: [Timing; 4] = [
     Timing::new(&metrics::LEADER_DOWNTIME, "run", "in total per run"),
     Timing::new(&metrics::CLIENTS_DETECTION, "client", "until it is marked down"),
 ];
+
+/// The wording for write latency. Only successful writes have a sample, so none is missing.
+const LATENCY: Timing = Timing {
+    subject: "Write latency",
+    metric: &metrics::WRITES_LATENCY,
+    noun: "write",
+    failure: "",
+    note: "for a successful write",
+    never: "",
+    is_spread: false,
+};
+
+/// The p99 write latency, in nanoseconds, above which a summary shows it. A healthy
+/// datacenter takes a few milliseconds.
+const NOTABLE_LATENCY: u64 = 50_000_000;
 
 /// Returns the servers' results, or nothing if the cluster has no servers.
 pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
@@ -35,6 +54,9 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
                 format!("{mean}% (worst client {worst}%), {} of {all} failed", number(failed));
             Answer::counted(&metrics::WRITES_FAILED, failed, text)
         }));
+    if samples(report, LATENCY.metric).percentile(P99).is_some_and(|p99| p99 > NOTABLE_LATENCY) {
+        answers.push(LATENCY.answer(report));
+    }
     answers.extend(TIMES.map(|timing| timing.answer(report)));
     let [elections, terms] = [&metrics::LEADER_ELECTIONS, &metrics::LEADER_TERMS]
         .map(|metric| number(count(report, metric)));

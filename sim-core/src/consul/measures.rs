@@ -18,7 +18,10 @@ use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
     metrics::{self, AgentCounts, Metric, family},
-    observe::measures::{Measures, RunEnd},
+    observe::{
+        measures::{Measures, RunEnd},
+        samples::Buckets,
+    },
     outcome::{Curve, Gauge, Outcome, Sample},
     plan::{Plan, SlotSet},
     runtime::Runtime,
@@ -149,6 +152,7 @@ pub(super) struct AgentMeasures {
     servers: BTreeMap<Slot, History>,
     writers: BTreeMap<Slot, Writer>,
     writes: Tally,
+    latencies: Buckets,
     datacenters: Vec<Leadership>,
     /// The lowest failure tolerance of any datacenter, over time.
     tolerance: Vec<(Nanos, f64)>,
@@ -248,6 +252,7 @@ impl AgentMeasures {
             }
             (Event::WriteEnded(Ok(())), Some(writer)) => {
                 writer.end_outage(now);
+                self.latencies.add(writer.write.map(|began| now - began));
                 let last = &mut self.datacenters[writer.target].last_write;
                 *last = writer.write.take().unwrap_or_default().max(*last);
                 self.writes.record(State::Met);
@@ -437,6 +442,8 @@ impl Measures for AgentMeasures {
             self.counts.list().filter(|c| self.is_nomad || c.metric != &metrics::CLIENTS_DOWN);
         outcome.counters.extend(counters);
         outcome.add_expectations(&family::WRITES, self.writes);
+        let latencies = std::mem::take(&mut self.latencies).histogram(&metrics::WRITES_LATENCY);
+        outcome.histograms.extend((self.writes.met > 0).then_some(latencies));
 
         outcome.curves.push(curve("writes.down", "", &self.outage_curve()));
         outcome.curves.push(curve("raft.tolerance", "", &self.tolerance));

@@ -8,6 +8,9 @@ metrics! {
     WRITES_OUTAGE "writes.outage" { Trend Nanoseconds Writes Lower [Median] [WRITES] None
         Symptom(Unlisted "Write outage" "lasting write outage" "lasted until the end")
         "write outage time" "longest time in a run for which a client could not write" }
+    WRITES_LATENCY "writes.latency" {
+        Trend Nanoseconds WriteLatency Lower [Median P99] [] None Outcome
+        "write latency" "time that a client's successful write takes" }
     LEADER_ELECTION_TIME "leader.election_time" {
         Trend Nanoseconds Leadership Lower [Median] [] None
         Symptom(Unlisted "Election time" "failed election" "never elected a leader")

@@ -80,6 +80,7 @@ topics! {
     NetworkJoins "network joins"
     RaftSafety "Raft safety"
     Writes "write availability"
+    WriteLatency "write latency"
     Leadership "leadership"
     FailureTolerance "failure tolerance"
     DownClients "Nomad clients marked down"

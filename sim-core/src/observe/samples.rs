@@ -147,7 +147,7 @@ impl NamedSamples {
 
 /// An approximate histogram of sample values.
 #[derive(Debug, Default)]
-struct Buckets {
+pub struct Buckets {
     /// Number of samples without a value.
     missing: u64,
     /// The count and sum of the values in each bucket.
@@ -168,7 +168,8 @@ impl Buckets {
         buckets
     }
 
-    fn add(&mut self, value: Option<u64>) {
+    /// Adds a value, or a sample without one.
+    pub fn add(&mut self, value: Option<u64>) {
         let Some(value) = value else {
             self.missing += 1;
             return;
@@ -180,7 +181,8 @@ impl Buckets {
         self.min_max = Some((least.min(value), greatest.max(value)));
     }
 
-    fn histogram(mut self, metric: &'static Metric) -> Histogram {
+    /// Returns the values as the histogram of a metric.
+    pub fn histogram(mut self, metric: &'static Metric) -> Histogram {
         let mut values = Vec::with_capacity(self.by_mantissa.len() + 2);
         // The minimum and maximum get their own entries.
         let mut take = |end: u64| {

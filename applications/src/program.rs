@@ -89,6 +89,9 @@ pub enum Input<'a, P: Program> {
     DiskWritten,
     /// A member joined, left, failed, changed its tags or was reaped.
     Member(Member<'a>),
+    /// An intent changed a member of the LAN pool from alive to leaving or back. Serf has no event
+    /// for this, so the real program sees it only when it reads the member list.
+    Intent(MemberId, Status),
     /// A [`Command::UserEvent`] has arrived, with its name and sender.
     UserEvent(&'static str, MemberId),
     /// An operator or a fault makes a change.

@@ -55,6 +55,9 @@ pub struct Config {
     pub rpc_client_timeout: Nanos,
     /// `leave_drain_time`.
     pub leave_drain_time: Nanos,
+    /// The time after which a leaving server exits in any case (Nomad's `gracefulTimeout`).
+    /// `consul leave` has no limit.
+    pub leave_timeout: Option<Nanos>,
     /// Nomad's `min_heartbeat_ttl`.
     pub min_heartbeat_ttl: Nanos,
     /// Nomad's `heartbeat_grace`.
@@ -80,6 +83,10 @@ pub struct Config {
     pub transfers_on_leave: bool,
     /// Whether autopilot's ticks count from the start of the process instead of the election.
     pub autopilot_ticks_from_start: bool,
+    /// Whether each new leader starts the raft-autopilot library, which checks health at once.
+    pub autopilot_checks_at_election: bool,
+    /// Whether the leader removes no server unless one is alive in gossip (`MinRaftProtocol`).
+    pub needs_alive_server: bool,
     /// Whether the wait between retries doubles.
     pub retries_back_off: bool,
 }
@@ -141,6 +148,7 @@ impl Config {
             },
             rpc_client_timeout: if consul_since((1, 13, 0)) { MINUTE } else { 60 * MINUTE },
             leave_drain_time: if consul_since((1, 0, 0)) { 5 * SECOND } else { 0 },
+            leave_timeout: (!is_consul).then_some(5 * SECOND),
             min_heartbeat_ttl: 10 * SECOND,
             heartbeat_grace: 10 * SECOND,
             failover_heartbeat_ttl: 5 * MINUTE,
@@ -158,6 +166,8 @@ impl Config {
             transfers_on_leave: consul_since((1, 10, 4))
                 || is_consul && (backported(8, 17) || backported(9, 11)),
             autopilot_ticks_from_start: consul_since((1, 12, 0)),
+            autopilot_checks_at_election: since((1, 9, 0), (1, 4, 0)) && !consul_since((1, 12, 0)),
+            needs_alive_server: version >= (0, 8, 0) && !consul_since((1, 9, 0)),
             retries_back_off: consul_since((1, 16, 0)),
         }
     }

@@ -33,6 +33,7 @@ const MAX_HEARTBEATS_PER_SECOND: u64 = 50;
 /// Work that waits until Raft can accept a configuration change.
 #[derive(Clone, Copy, Debug)]
 enum Task {
+    StartAutopilot,
     Reconcile(Peer),
     ReconcileAll,
     Promote,
@@ -48,6 +49,8 @@ pub(super) struct Leader {
     reconcile_at: Time,
     health_at: Time,
     autopilot_at: Time,
+    /// When this leader started the raft-autopilot library, if it did.
+    autopilot_since: Option<Time>,
     load_at: Time,
     /// The time since which each healthy server has been healthy (`StableSince`).
     healthy_since: BTreeMap<ServerId, Time>,
@@ -69,11 +72,19 @@ impl Leader {
             reconcile_at: now,
             health_at: next(HEALTH_INTERVAL),
             autopilot_at: next(Self::INTERVAL),
+            autopilot_since: None,
             load_at: if config.write_rate > 0 { now + LOAD_INTERVAL } else { NEVER },
             healthy_since: BTreeMap::new(),
             clients: BTreeMap::new(),
             deadlines: BTreeSet::new(),
         }
+    }
+
+    /// Starts autopilot once the leader has committed an entry, with an immediate health check
+    /// (`leader.go: establishLeadership`, raft-autopilot's `Start`).
+    pub fn delay_autopilot(&mut self) {
+        (self.health_at, self.autopilot_at) = (NEVER, NEVER);
+        self.tasks.push_back(Task::StartAutopilot);
     }
 
     pub fn next_wake(&self) -> Time {
@@ -156,7 +167,9 @@ impl Leader {
                 && last.1 + MAX_TRAILING_LOGS >= index
         });
         if is_healthy {
-            self.healthy_since.entry(id).or_insert(now);
+            // The first check counts from its start, and precedes the start of the tickers.
+            let first = self.autopilot_since.filter(|since| now - *since < HEALTH_INTERVAL);
+            self.healthy_since.entry(id).or_insert(first.unwrap_or(now));
         } else {
             self.healthy_since.remove(&id);
         }
@@ -176,11 +189,23 @@ impl Leader {
         {
             let servers = raft.configuration();
             let next = match task {
+                Task::StartAutopilot => {
+                    let now = io.cx.now();
+                    self.autopilot_since = Some(now);
+                    (self.health_at, self.autopilot_at) = (now, now + Self::INTERVAL);
+                    continue;
+                }
                 Task::Change(change) => {
                     raft.change(io, change);
                     continue;
                 }
                 Task::ReconcileAll => peers.iter().copied().map(Task::Reconcile).collect(),
+                Task::Reconcile(_)
+                    if config.needs_alive_server
+                        && peers.iter().all(|peer| peer.status != Status::Alive) =>
+                {
+                    continue;
+                }
                 Task::Reconcile(peer) => self.reconcile_server(servers, config, peer),
                 Task::Promote => self.promote(servers, io.cx.now(), config),
                 Task::Prune if config.cleanup_dead_servers => {
@@ -228,9 +253,13 @@ impl Leader {
 
     /// Returns the promotions of all non-voters that have been healthy for long enough.
     fn promote(&self, servers: &Configuration, now: Time, config: &Config) -> Vec<Task> {
+        // No server can be stable before the library has run for that long, so it waives the time
+        // (`types.go: ServerStabilizationTime`).
+        let needed = config.server_stabilization_time;
+        let is_waived = self.autopilot_since.is_some_and(|since| now - since < needed);
         let is_stable = |server: &&Server| {
             let since = self.healthy_since.get(&server.id);
-            !server.is_voter && since.is_some_and(|s| now - *s >= config.server_stabilization_time)
+            !server.is_voter && since.is_some_and(|since| is_waived || now - *since >= needed)
         };
         let stable = servers.0.iter().filter(is_stable);
         stable.map(|server| Task::Change(Change::AddVoter(server.id, server.address))).collect()

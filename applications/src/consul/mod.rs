@@ -495,6 +495,11 @@ impl Handler<Self> for Agent {
                 (Some(peer), PoolKind::Wan, Some(server)) => server.wan.member_changed(cx, peer),
                 _ => {}
             },
+            Input::Intent(name, status) => {
+                if let Some(peer) = self.peers.iter_mut().find(|peer| peer.name == name) {
+                    peer.status = status;
+                }
+            }
             Input::UserEvent(_, leader) => {
                 cx.emit(Event::NewLeader(leader));
                 self.local.server_up(cx);

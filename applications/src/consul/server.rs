@@ -126,6 +126,8 @@ pub(super) struct Server {
     bootstrap: Option<Bootstrap>,
     /// The phase of a leave and its deadline.
     leave: Option<(Phase, Time)>,
+    /// When `leave_timeout` ends the leave.
+    exit_at: Time,
     /// Whether the leaving server gave up leadership by removing itself.
     has_resigned: bool,
 }
@@ -160,6 +162,7 @@ impl Server {
             expect: config.bootstrap_expect,
             bootstrap: None,
             leave: None,
+            exit_at: NEVER,
             has_resigned: false,
         }
     }
@@ -184,7 +187,7 @@ impl Server {
     pub fn next_wake(&self) -> Time {
         let leader = self.leader.as_ref().map_or(NEVER, Leader::next_wake);
         let bootstrap = self.bootstrap.as_ref().map_or(NEVER, |bootstrap| bootstrap.retry_at);
-        let leave = self.leave.map_or(NEVER, |(_, deadline)| deadline);
+        let leave = self.leave.map_or(NEVER, |(_, deadline)| deadline.min(self.exit_at));
         let others = self.wan.next_wake().min(self.registry.next_wake());
         self.raft.next_wake().min(leader).min(bootstrap).min(leave).min(others)
     }
@@ -246,12 +249,14 @@ impl Server {
                     self.raft.transfer_leadership(&mut io);
                 }
                 self.leave = Some((Phase::Transferring, NEVER));
+                self.exit_at = config.leave_timeout.map_or(NEVER, |limit| cx.now() + limit);
             }
+            Input::Left(_) if matches!(self.leave, Some((Phase::Exiting, _))) => {}
             Input::Left(PoolKind::Wan) => cx.command(Command::Leave(PoolKind::Lan)),
             Input::Left(PoolKind::Lan) => {
                 self.leave = Some((Phase::Draining, cx.now() + config.leave_drain_time));
             }
-            Input::Member(_) | Input::UserEvent(..) | Input::Control(_) => {}
+            Input::Member(_) | Input::Intent(..) | Input::UserEvent(..) | Input::Control(_) => {}
         }
     }
 
@@ -338,6 +343,9 @@ impl Server {
                 let from_start = config.autopilot_ticks_from_start || is_old;
                 let origin = if from_start { self.started } else { cx.now() };
                 let mut leader = Leader::new(self.me.0, config, cx.now(), origin);
+                if config.autopilot_checks_at_election && !is_old {
+                    leader.delay_autopilot();
+                }
                 if config.product == Product::Consul && !is_old {
                     cx.command(Command::UserEvent(NEW_LEADER));
                 }
@@ -354,6 +362,8 @@ impl Server {
             let (now, is_leader) = (cx.now(), self.raft.role() == Role::Leader);
             let servers = self.raft.configuration();
             self.leave = Some(match phase {
+                Phase::Exiting => return,
+                _ if self.exit_at <= now => self.exit(cx, config),
                 Phase::Transferring if self.raft.is_transferring() => return,
                 Phase::Transferring if is_leader && servers.quorum() > 1 => {
                     if !self.raft.is_stable() {
@@ -375,18 +385,24 @@ impl Server {
                         || deadline <= now
                         || servers.0.iter().all(|server| server.address != self.me.1) =>
                 {
-                    if config.legacy_peers {
-                        self.raft.set_peers(Configuration::default());
-                    }
-                    cx.command(Command::Exit);
-                    (Phase::Exiting, NEVER)
+                    self.exit(cx, config)
                 }
                 _ if deadline > now => return,
-                Phase::Pools | Phase::Draining | Phase::Removal | Phase::Exiting => {
+                Phase::Pools | Phase::Draining | Phase::Removal => {
                     (Phase::Removal, now + REMOVE_GRACE)
                 }
             });
         }
+    }
+
+    /// Ends a leave, and returns its last phase.
+    fn exit(&mut self, cx: &mut impl Context<Agent>, config: &Config) -> (Phase, Time) {
+        if config.legacy_peers {
+            self.raft.set_peers(Configuration::default());
+        }
+        cx.command(Command::Exit);
+        self.exit_at = NEVER;
+        (Phase::Exiting, NEVER)
     }
 }
 

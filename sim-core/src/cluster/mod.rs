@@ -194,6 +194,7 @@ impl<'p> Simulation<'p> {
             (Notice::LeaveReturned(slot), _) => self.leave_returned(pool, slot),
             (_, PoolKind::Wan) => {}
             (Notice::UserEvent(slot, body), _) => self.pass_user_event(slot, body),
+            (Notice::Intent(slot, member, status), _) => self.pass_intent(slot, member, status),
             (Notice::Known(entry), _) => self.schedule_dependents(entry, true),
             (Notice::Joined(slot, successes), _) => self.join_ended(slot, successes > 0),
             (Notice::MergeRefused, _) => self.joins.counts.refused += 1,

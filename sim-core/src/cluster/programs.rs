@@ -153,6 +153,13 @@ impl Simulation<'_> {
         self.report_program_events();
     }
 
+    /// Tells a slot's program that a member has become leaving or alive.
+    pub(super) fn pass_intent(&mut self, slot: Slot, member: MemberId, status: Status) {
+        self.with_programs(|programs, hosts| {
+            programs.runtime.deliver(hosts, slot, Input::Intent(member, status));
+        });
+    }
+
     /// Passes a user event to a slot's program, if another program sent it.
     pub(super) fn pass_user_event(&mut self, slot: Slot, body: MessageBodyId) {
         if let Some(&(name, sender)) = self.script.announcements.get(&body) {

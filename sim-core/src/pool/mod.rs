@@ -49,6 +49,7 @@ use wavetank_protocol::{
     message::{Envelope, Message},
     order::Permutation,
     serf::{
+        Status,
         event::MemberEvent,
         payloads::{MessageBodyId, Tags},
     },
@@ -129,6 +130,9 @@ pub(crate) enum Notice {
     Shutdown(Slot),
     /// A node's Serf emitted a member event. Only reported if [`Pool::reports_events`] is set.
     Member(Slot, MemberEvent, MemberId, AttributesId),
+    /// A node's Serf changed a member from alive to leaving or back, which has no member event. Only
+    /// reported if [`Pool::reports_events`] is set.
+    Intent(Slot, MemberId, Status),
     /// A node received a user event. Only reported if [`Pool::reports_events`] is set.
     UserEvent(Slot, MessageBodyId),
 }

@@ -16,7 +16,7 @@ use wavetank_protocol::{
     message::AckPayload,
     rng::{Rng, RngKeys, chacha},
     serf::{
-        Agent, Event, SavedSnapshot, Serf, SerfOutbox, SerfState,
+        Agent, Event, SavedSnapshot, Serf, SerfOutbox, SerfState, Status,
         coordinate::{Coordinate, CoordinateRef, CoordinateStore},
         event::QueueName,
         members::{MemberSummary, Record},
@@ -419,6 +419,11 @@ impl Pool<'_> {
             Event::Member { kind, member, attributes, .. } if self.reports_events => {
                 self.notify(Notice::Member(slot, kind, member, attributes));
             }
+            Event::Status {
+                member,
+                old: Status::Alive | Status::Leaving,
+                new: new @ (Status::Alive | Status::Leaving),
+            } if self.reports_events => self.notify(Notice::Intent(slot, member, new)),
             Event::User { body, .. } if self.reports_events => {
                 self.notify(Notice::UserEvent(slot, body));
             }

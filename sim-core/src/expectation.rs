@@ -6,7 +6,7 @@
 
 use std::ops::AddAssign;
 
-use wavetank_applications::Config;
+use wavetank_applications::{Config, app::Kind};
 use wavetank_protocol::{
     Nanos,
     formulas::{push_pull_scale, retransmit_limit, suspicion_limits},
@@ -128,6 +128,18 @@ impl Deadline {
         let suspicion = suspicion_limits(config, nodes).longest();
         let due = suspicion.saturating_add(2 * config.probe_interval).saturating_add(gossip);
         Self::due_after(due, config, nodes)
+    }
+
+    /// Returns the time within which the parts of a split pool should have merged: the time to
+    /// detect the split, and two reconnect intervals or at least a minute.
+    pub fn split(config: &Config, nodes: u32) -> Nanos {
+        let reconnect = config.serf.map(|serf| serf.reconnect_interval);
+        let rejoin = config.app.map(|app| match app.kind {
+            Kind::Ring => app.rejoin_all_interval,
+            _ => app.rejoin_interval,
+        });
+        let repair = reconnect.or(rejoin).unwrap_or(0).saturating_mul(2).max(MINUTE);
+        Self::detection(config, nodes).due.saturating_add(repair)
     }
 
     /// Allows two push/pull intervals, and at least a minute, to deliver an overdue message.

@@ -275,6 +275,18 @@ reasons! {
     // Gossip
     Partition true "partition"
     KeysDiffer true "keys differ"
+    LabelsDiffer true "labels differ"
+    NeverJoined true "never joined"
+    NotRejoined true "not rejoined"
+    NameConflict true "name conflict"
+    JoinsFailed true "join attempts failed"
+    MissingMember false "running member missing"
+    DeadMember false "dead member listed"
+    StaleMetadata false "outdated metadata"
+    StuckLeaving false "stuck leaving"
+    Paused false "paused"
+    UdpBlocked true "UDP blocked"
+    UdpLate false "UDP lost or late"
 
     // Servers
     NoQuorum true "no quorum"

@@ -14,7 +14,7 @@ use crate::{
     Slot,
     metrics::JoinCounts,
     observe::{ClusterChange, reachability::accept_each_other},
-    outcome::Outcome,
+    outcome::{Outcome, Reason},
     plan::{CrashKind, Plan, RetryJoin, Start},
     pool::{initial_address, outbox::Kernel},
 };
@@ -213,6 +213,7 @@ impl<'p> Simulation<'p> {
         self.joins.counts.failed += 1;
         if retry.max > 0 && attempts.failures > retry.max {
             self.joins.counts.abandoned += 1;
+            self.record_exit(slot, Reason::JoinsFailed);
             self.lan.kernel.metrics.cluster_changing(ClusterChange::Other, self.lan.kernel.now);
             self.kill(unplanned_occurrence(slot), slot, CrashKind::Process);
         } else {

@@ -34,8 +34,10 @@ use wavetank_protocol::{NEVER, Nanos, Time, serf::payloads::Tags, time::MILLISEC
 
 use crate::{
     Slot,
+    health::Periods,
+    metrics,
     observe::Occurrence,
-    outcome::Outcome,
+    outcome::{Outcome, Reason},
     plan::{Action, Plan},
     pool::{Notice, Pause, Pool, start::empty_pool},
     watch::{Detail, Watch, Watcher},
@@ -66,6 +68,8 @@ pub struct Simulation<'p> {
     programs: Option<Box<Programs>>,
     script: Script,
     joins: Joins,
+    /// The periods in which a slot is down because its process exited on its own.
+    exits: Periods<Slot>,
 }
 
 /// Optional parts of a simulation.
@@ -114,6 +118,7 @@ impl<'p> Simulation<'p> {
             programs: Programs::new(plan, seed).map(Box::new),
             script: Script::default(),
             joins: Joins::default(),
+            exits: Periods::default(),
         };
         sim.lan.own_tags.extend(tags);
         sim.connect_programs();
@@ -198,7 +203,10 @@ impl<'p> Simulation<'p> {
             (Notice::Known(entry), _) => self.schedule_dependents(entry, true),
             (Notice::Joined(slot, successes), _) => self.join_ended(slot, successes > 0),
             (Notice::MergeRefused, _) => self.joins.counts.refused += 1,
-            (Notice::Shutdown(slot), _) => self.stop_later(slot, 0),
+            (Notice::Shutdown(slot), _) => {
+                self.record_exit(slot, Reason::NameConflict);
+                self.stop_later(slot, 0);
+            }
         }
     }
 
@@ -211,11 +219,14 @@ impl<'p> Simulation<'p> {
     /// Ends the run now and returns its outcome.
     pub fn finish(mut self) -> Outcome {
         self.finish_programs();
+        self.lan.kernel.metrics.is_incomplete |= self.exits.iter().any(|(_, exit)| exit.is_open());
         let mut outcome = self.lan.into_outcome();
         self.joins.finish(self.plan, &mut outcome);
         let unfinished = self.script.unfinished.union(&self.script.stalled);
         let ids = unfinished.map(|&entry| self.plan.timeline[usize::from(entry)].id.clone());
         outcome.unlisted.absent.extend(ids);
+        let name = |slot| self.plan.cluster.name(slot);
+        self.exits.finish(&metrics::EXITS_CHECK, name, name, &mut outcome);
         outcome.rank_problems();
         outcome
     }

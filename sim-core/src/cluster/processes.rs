@@ -10,7 +10,9 @@ use wavetank_protocol::{
 use super::{Simulation, script::Task};
 use crate::{
     Slot,
+    health::Failure,
     observe::{ChangeKind, Occurrence},
+    outcome::Reason,
     plan::{CrashKind, EntryIndex, RestartOptions, Start},
     pool::start::purpose,
     watch::NodeFault,
@@ -85,6 +87,7 @@ impl Simulation<'_> {
     /// Starts a new process that knows only itself, with the given start parameters.
     pub(super) fn start_process_as(&mut self, slot: Slot, start: ProcessStart) {
         self.take_pending_starts(slot);
+        self.exits.set(slot, None, self.now());
         self.update_identity(slot);
         self.lan.start(slot, start);
         if let Some(wan) = self.wan.as_deref_mut().filter(|wan| wan.is_member(slot)) {
@@ -112,6 +115,11 @@ impl Simulation<'_> {
         }
         each_pool!(self, slot, |pool| pool.stop(slot, kind));
         self.with_programs(|programs, hosts| programs.stop(hosts, slot, kind));
+    }
+
+    /// Records that the process on a slot exits although no timeline event asked for it.
+    pub(super) fn record_exit(&mut self, slot: Slot, reason: Reason) {
+        self.exits.set(slot, Some(Failure { reason, deadline: 0, nodes: &[slot] }), self.now());
     }
 
     /// Stops the current process on a slot after a delay.

@@ -13,6 +13,8 @@ use crate::{
     Slot,
     digest::hash_words,
     host::Host,
+    metrics::SPLIT_CHECK,
+    outcome::Problem,
     pool::outbox::{EffectKind, Kernel},
     runtime::Hosts,
     watch::{self, Detail, emit},
@@ -174,6 +176,8 @@ impl Simulation<'_> {
         self.with_programs(|programs, _| programs.note_end());
         let wan = self.wan.take().map(|wan| wan.into_outcome());
         if let Some(wan) = &wan {
+            let is_split = |p: &Problem| p.metric == SPLIT_CHECK.name && p.until.is_none();
+            self.lan.kernel.metrics.is_incomplete |= wan.problems.iter().any(is_split);
             let words: Vec<u64> = wan.digest.bytes().map(u64::from).collect();
             self.lan.kernel.record_effect(Slot(0), EffectKind::Program, 0, hash_words(&words));
         }

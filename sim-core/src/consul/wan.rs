@@ -3,7 +3,7 @@
 use super::Agents;
 use crate::{
     metrics,
-    outcome::{Counter, Gauge, Outcome, Sample},
+    outcome::{Counter, Gauge, Outcome, Problem, Sample},
     plan::{Cluster, Group, Plan},
 };
 
@@ -34,7 +34,7 @@ impl Agents {
     }
 }
 
-/// Adds the WAN pool's main metrics to a run's outcome, under their own names.
+/// Adds the WAN pool's problems to a run's outcome, and its main metrics under their own names.
 pub(super) fn add_metrics(wan: &Outcome, outcome: &mut Outcome) {
     let detections = wan.samples.iter().filter(|sample| sample.metric == &metrics::DETECTION_ALL);
     outcome
@@ -44,6 +44,17 @@ pub(super) fn add_metrics(wan: &Outcome, outcome: &mut Outcome) {
     outcome
         .counters
         .extend(deaths.map(|c| Counter { metric: &metrics::WAN_FALSE_POSITIVES, ..*c }));
+    for check in [&metrics::SPLIT_CHECK, &metrics::MEMBERS_CHECK, &metrics::UDP_CHECK] {
+        wan.counters.iter().filter(|c| c.metric == check).for_each(|c| outcome.add_count(*c));
+    }
+    // A member's name in the WAN pool already includes its datacenter.
+    outcome.problems.extend(wan.problems.iter().cloned().map(|problem| {
+        let is_member = problem.metric == metrics::MEMBERS_CHECK.name;
+        Problem {
+            subject: if is_member { problem.subject } else { "WAN pool".to_owned() },
+            ..problem
+        }
+    }));
     let bandwidth =
         wan.gauges.iter().filter(|g| g.metric == &metrics::BANDWIDTH_NODE && g.count > 0);
     outcome.gauges.extend(bandwidth.map(|g| Gauge { metric: &metrics::WAN_BANDWIDTH, ..*g }));

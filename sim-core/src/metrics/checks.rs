@@ -22,7 +22,7 @@ metrics! {
         Problem(Unlisted "Agent exited" "agent exit" "an agent exited on its own")
         "agent exits" "periods in which a node was down because it exited on its own" }
     UDP_CHECK "problems.udp" { Counter(Total) Count Udp Lower [Count] [] None
-        Problem(Unlisted "UDP blocked" "UDP outage" "probes succeeded only over TCP")
+        Problem(Unlisted "Probes need TCP" "UDP outage" "probes succeeded only over TCP")
         "UDP outages" "periods in which a node's probes kept needing the TCP fallback ping" }
 
     [Servers]

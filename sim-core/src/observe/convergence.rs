@@ -54,6 +54,19 @@ struct MemberTally {
     is_active: bool,
 }
 
+/// The way in which some active node's list is wrong about a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListError {
+    /// The member is active, but it is unknown or marked dead or left.
+    Missing,
+    /// The member is active, but it is listed with a former address or former metadata.
+    Stale,
+    /// The member is active and memberlist lists it, but Serf has marked it leaving or pruned it.
+    Hidden,
+    /// The member has stopped or left, but it is listed.
+    Dead,
+}
+
 impl Convergence {
     #[inline]
     fn tally(&mut self, member: MemberId) -> &mut MemberTally {
@@ -209,6 +222,45 @@ impl Convergence {
         self.members.get(member.index()).is_some_and(|m| m.is_active)
     }
 
+    /// Returns the number of members that have counts.
+    pub fn member_count(&self) -> u32 {
+        self.members.len() as u32
+    }
+
+    /// Returns the cluster that a member belongs to.
+    pub fn cluster_of(&self, member: MemberId) -> u16 {
+        self.members.get(member.index()).map_or(0, |m| m.cluster)
+    }
+
+    /// Returns the number of other active nodes that list a member.
+    pub fn holders(&self, member: MemberId) -> u32 {
+        self.members.get(member.index()).map_or(0, |m| m.holders)
+    }
+
+    /// Returns the attributes that a member announced last.
+    pub fn attributes(&self, member: MemberId) -> Option<AttributesId> {
+        self.members.get(member.index())?.attributes
+    }
+
+    /// Returns how memberlist's lists are wrong about a member, if any is.
+    #[inline]
+    pub fn error(&self, member: MemberId) -> Option<ListError> {
+        let m = self.members.get(member.index())?;
+        if !m.is_active {
+            (m.holders > 0).then_some(ListError::Dead)
+        } else if u64::from(m.holders) + 1 < self.active_by_cluster[usize::from(m.cluster)] {
+            Some(ListError::Missing)
+        } else {
+            (m.exact_holders < m.holders).then_some(ListError::Stale)
+        }
+    }
+
+    /// Returns whether at least half of the other active nodes do not list an active member.
+    pub fn is_mostly_missing(&self, member: MemberId) -> bool {
+        let peers = self.active_by_cluster[usize::from(self.cluster_of(member))];
+        2 * u64::from(self.holders(member)) < peers
+    }
+
     /// Returns `true` if the counts prove that no active node knows about a change to a member or
     /// suspects the member.
     pub fn is_news_to_all(&self, member: MemberId, kind: ChangeKind) -> bool {
@@ -285,10 +337,10 @@ impl ConvergenceTime {
     }
 
     /// Returns the time of the slowest change and its convergence time, which is `None` if the run
-    /// ends with incorrect lists or with a partition.
-    pub fn finish(&self, is_partitioned: bool) -> (Time, Option<Nanos>) {
+    /// ends with incorrect lists or `is_split`.
+    pub fn finish(&self, is_split: bool) -> (Time, Option<Nanos>) {
         let began = self.last_change.unwrap_or(Time::ZERO);
-        let Some(correct_since) = self.correct_since.filter(|_| !is_partitioned) else {
+        let Some(correct_since) = self.correct_since.filter(|_| !is_split) else {
             return (began, None);
         };
         let began = self.overtaken.unwrap_or(began);

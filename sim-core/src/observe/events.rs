@@ -4,7 +4,8 @@
 use wavetank_protocol::{
     Time,
     member::{MemberId, MemberState, Status},
-    swim::{Event, Via},
+    serf,
+    swim::{Event, ProbeEnd, Via},
 };
 
 use super::{
@@ -18,6 +19,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub fn on_event(&mut self, slot: Slot, event: Event, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
         self.levels.close_bins_until(now);
+        self.advance(cluster);
         match event {
             Event::StateChanged { member, new, .. } if self.is_real_member(member, cluster) => {
                 let subject = cluster.slot_of[member.index()];
@@ -68,6 +70,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
                     self.begin_change(occurrence, slot, kind, cluster);
                 }
             }
+            Event::Probed { target, end: ProbeEnd::Stream, .. }
+                if self.levels.processes.is_active(slot) =>
+            {
+                self.udp.fell_back(slot, cluster.slot_of[target.index()], cluster);
+            }
             Event::Health { new, .. } => self.levels.health_changed(slot, now, new),
             Event::Conflict { member, held, .. } => {
                 self.counts.name_conflicts += 1;
@@ -107,7 +114,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
             self.check_convergence(now);
             return;
         }
-        self.counts.via_pushpull += u64::from(via == Via::PushPull);
+        if via == Via::PushPull {
+            self.counts.via_pushpull += 1;
+            self.lists.joined(slot);
+        }
         if new.status == Status::Suspect {
             self.counts.suspicions += 1;
             if cluster.hosts[slot.index()].is_slow_or_drifting() {
@@ -173,6 +183,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         cluster: &ClusterRef<'_>,
     ) {
         let (processes, reach) = (&self.levels.processes, &self.reachability);
+        let is_update = self.convergence.attributes(member) != Some(new.attributes);
         self.convergence.set_attributes(member, new.attributes, || {
             let others = Slot::all(cluster.hosts.len())
                 .filter(|&s| processes.is_active(s) && cluster.member(s) != member)
@@ -186,6 +197,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 self.failed_leaves.remove(&member);
             }
             self.convergence.set_active(member, true);
+        }
+        if is_update {
+            self.lists.updated(member, &self.convergence, cluster.now);
         }
     }
 
@@ -212,6 +226,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
             if called_leave && new.status == Status::Dead && !delegate_judges {
                 self.leave_failed(member, observer, now, slots);
             }
+            return;
+        }
+        if !self.levels.processes.is_active(observer) {
             return;
         }
         let since = suspected.map_or(now, |(.., since)| since);
@@ -251,6 +268,26 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.counts.false_positives_unimpaired += u64::from(healthy && !faulty(observer));
     }
 
+    /// Handles a change to the status in which a node's Serf lists a member.
+    pub(crate) fn serf_status_changed(
+        &mut self,
+        observer: Slot,
+        member: MemberId,
+        status: serf::Status,
+        cluster: &ClusterRef<'_>,
+    ) {
+        // Serf's other statuses follow memberlist.
+        let may_hide = matches!(status, serf::Status::Leaving | serf::Status::None);
+        if (may_hide || self.lists.has_hidden()) && self.levels.processes.is_active(observer) {
+            self.advance(cluster);
+            let is_listed = |state: MemberState| !state.status.is_dead_or_left();
+            let is_hidden =
+                may_hide && cluster.member_state(observer, member).is_some_and(is_listed);
+            self.lists.set_hidden(member, observer, is_hidden, cluster.hosts.len());
+            self.lists.record_changed(member, &self.convergence, cluster.now);
+        }
+    }
+
     /// Records that an observer treated a leave as a failure.
     pub(crate) fn leave_failed(
         &mut self,
@@ -285,6 +322,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let now = cluster.now;
         if self.levels.processes.is_active(observer) {
             self.convergence.record(self.reachability.cluster_of(observer), member, old, new);
+            self.lists.record_changed(member, &self.convergence, now);
             self.check_convergence(now);
         }
         if !self.heals.is_empty() {

@@ -61,10 +61,24 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let end = RunEnd { cluster, levels: &self.levels, convergence: &self.convergence };
         self.delegates.each_mut().for_each(|m| m.finish(&end, &mut outcome));
         self.samples.finish(cluster, name, &mut outcome);
+        self.finish_checks(plan, cluster, &mut outcome);
         self.list_incidents(cluster, &mut outcome);
         self.list_preconditions(&mut outcome);
         outcome.troubles.sort_by_cached_key(|t| metrics::metric(&t.metric).map(Metric::position));
         outcome
+    }
+
+    /// Adds the problems of the gossip checks.
+    fn finish_checks(&mut self, plan: &Plan, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
+        let separate = self.reachability.has_separate_clusters();
+        let pool_name = |home: u16| match plan.cluster.datacenters.get(usize::from(home)) {
+            Some(datacenter) if separate => format!("{datacenter} LAN pool"),
+            _ if separate => format!("cluster {}", home + 1),
+            _ => "gossip pool".to_owned(),
+        };
+        let (lists, truth) = self.list_checks(cluster);
+        lists.finish(truth, pool_name, outcome);
+        self.udp.finish(cluster, (&self.levels.processes, &self.reachability), pool_name, outcome);
     }
 
     /// Records the preconditions that follow from the timeline and the cluster's layout.
@@ -115,7 +129,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
     fn sample_unfinished(&mut self) {
         self.counts.missed = self.results.updates.missed + self.results.detections.missed;
         let none = RawSample { began: Time::ZERO, member: None, occurrence: None, value: None };
-        let (began, value) = self.convergence_time.finish(self.is_partitioned());
+        let (began, value) =
+            self.convergence_time.finish(self.is_incomplete || self.is_partitioned());
         let samples = &mut self.samples;
         samples.push(&metrics::CONVERGENCE, RawSample { began, value, ..none });
         for heal in &self.heals {

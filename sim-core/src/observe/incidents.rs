@@ -199,6 +199,11 @@ impl Incidents {
         }
     }
 
+    /// Returns whether a member has an open incident.
+    pub fn is_open(&self, member: MemberId) -> bool {
+        matches!(self.open.get(member.index()), Some(Some(_)))
+    }
+
     /// Returns whether an observer is part of a member's open incident.
     pub fn has_observer(&self, member: MemberId, observer: Slot) -> bool {
         matches!(self.open.get(member.index()), Some(Some(open)) if open.observers.contains(observer))

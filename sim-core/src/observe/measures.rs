@@ -26,6 +26,9 @@ pub trait Measures: Debug {
     /// Called when a process starts on a slot, unless it uses the name of another slot's member.
     fn started(&mut self, _slot: Slot, _member: MemberId, _now: Time, _reach: &Reachability) {}
 
+    /// Called when a process stops or calls leave, after which it is not expected to receive anything.
+    fn excuse(&mut self, _slot: Slot, _now: Time) {}
+
     /// Called when the process named `member` stops.
     fn stopped(&mut self, _slot: Slot, _member: MemberId, _now: Time) {}
 

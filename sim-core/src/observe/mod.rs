@@ -13,6 +13,7 @@ mod finish;
 mod heal;
 pub(crate) mod incidents;
 pub(crate) mod levels;
+mod list_checks;
 pub mod measures;
 mod open_changes;
 mod process_table;
@@ -22,6 +23,7 @@ pub(crate) mod results;
 pub mod samples;
 pub(crate) mod slot_bits;
 pub(crate) mod spread;
+mod udp_check;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,6 +57,7 @@ use false_positives::{Accusations, Declarations, FaultTimes};
 use heal::Heal;
 use incidents::Incidents;
 use levels::Levels;
+use list_checks::{ListChecks, Truth};
 use measures::{MeasureSet, Measures};
 use open_changes::OpenChanges;
 use reachability::{Reachability, SideMap};
@@ -63,6 +66,7 @@ use results::Results;
 use samples::{RawSample, Samples};
 use slot_bits::SlotBits;
 use spread::Spread;
+use udp_check::UdpCheck;
 
 /// Maximum number of observers in a status timeline.
 const SAMPLED_OBSERVERS: u32 = 64;
@@ -157,6 +161,11 @@ pub struct MetricsCollector<M> {
     entry_ids: Vec<String>,
     convergence: Convergence,
     convergence_time: ConvergenceTime,
+    /// Whether the run ends with an agent that exited on its own or with a split in another pool.
+    /// Correct lists do not make such a cluster converged.
+    pub(crate) is_incomplete: bool,
+    pub(crate) lists: ListChecks,
+    udp: UdpCheck,
     /// The first slot of the real agents, if the plan has any. Records about them are not measured.
     first_real: Option<Slot>,
     /// The real agents that were alive in the most recent change to any node's view.
@@ -231,6 +240,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             delegates,
             levels: Levels::new(plan, slots),
             entry_ids: plan.timeline.iter().map(|e| e.id.clone()).collect(),
+            lists: ListChecks::new(slots),
             first_real: plan.cluster.real_slots().iter().next(),
             reachability: Reachability::new(plan),
             has_duplicate_names: plan
@@ -274,6 +284,24 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.levels.record_sent(now, traffic, bytes);
     }
 
+    /// Returns the list checks and the state that they read.
+    fn list_checks<'a>(
+        &'a mut self,
+        cluster: &'a ClusterRef<'a>,
+    ) -> (&'a mut ListChecks, Truth<'a>) {
+        let Self { lists, convergence, levels, reachability: reach, conflicts, .. } = self;
+        (lists, Truth { cluster, convergence, processes: &levels.processes, reach, conflicts })
+    }
+
+    /// Brings the list checks up to the current time. Call it before any change that they read.
+    #[inline]
+    pub(crate) fn advance(&mut self, cluster: &ClusterRef<'_>) {
+        if self.lists.is_due(cluster.now) {
+            let (lists, truth) = self.list_checks(cluster);
+            lists.advance(truth);
+        }
+    }
+
     /// Records that a process started on a slot.
     pub fn started(&mut self, slot: Slot, member: MemberId, now: Time) {
         if self.dead_or_left.remove(&member) || self.died_since_restart.contains_key(&member) {
@@ -314,7 +342,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Records that a process stopped. Must be called before its view is removed.
     pub fn stopped(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
         let (now, member) = (cluster.now, cluster.member(slot));
+        self.advance(cluster);
         let was_active = self.levels.stopped(slot, now);
+        if was_active {
+            self.lists.deactivated(slot, member, &self.convergence, now);
+        }
+        self.lists.request_audit(now);
         let own_cluster = self.reachability.cluster_of(slot);
         let relays_changed = self.reachability.add_processes(slot, -1, now);
         for state in cluster.view(slot) {
@@ -331,17 +364,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         }
         self.dead_or_left.insert(member);
         self.leave_ended(slot, member, None);
-        self.false_positives.close(member, now);
-        self.post_partition.close(member, now);
-        self.partition_deaths.close(member, now);
-        for incidents in [
-            &mut self.false_positives,
-            &mut self.post_partition,
-            &mut self.partition_deaths,
-            &mut self.foreign_members,
-            &mut self.left_as_failed,
-            &mut self.conflicts,
-        ] {
+        for incidents in [&mut self.foreign_members, &mut self.left_as_failed, &mut self.conflicts]
+        {
             incidents.stopped(slot, now);
         }
         let has_duplicate_names = self.has_duplicate_names;
@@ -349,15 +373,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             let held = cluster.member_state(observer, member);
             held.is_some_and(|held| cluster.has_name_conflict(held, has_duplicate_names))
         });
-        let nobody_runs = self.levels.processes.running().len() == 0;
-        let known = self.open_changes.select(|change| {
-            // The last node that could have detected the crash crashed at the same instant.
-            change.unknown_to_all |= nobody_runs && change.began == now;
-            change.coverage.stopped(slot, now);
-            change.statuses.retain(|(observer, _)| *observer != slot);
-            change.is_known()
-        });
-        self.changes_known(known, now);
+        self.stop_observing(slot, member, now);
         // A process's own announcements are measured until it stops, except for its leave. A crash
         // measurement starts after this call.
         let own =
@@ -375,10 +391,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Records that a node called leave. It counts as left from now on, even though its process is
     /// still running.
     pub fn left(&mut self, slot: Slot, cluster: &ClusterRef<'_>) {
+        self.advance(cluster);
         if !self.levels.processes.left(slot) {
             return;
         }
         let (now, member) = (cluster.now, cluster.member(slot));
+        self.lists.deactivated(slot, member, &self.convergence, now);
         let own_cluster = self.reachability.cluster_of(slot);
         for state in cluster.view(slot).filter(|state| state.member != member) {
             if !self.is_real_member(state.member, cluster) {
@@ -388,10 +406,30 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.convergence.set_active(member, false);
         self.called_leave.insert((slot, member));
         self.pending_leaves.insert((member, slot), now);
-        self.false_positives.close(member, now);
-        self.post_partition.close(member, now);
-        self.partition_deaths.close(member, now);
+        self.stop_observing(slot, member, now);
+        self.record_known_spreads();
         self.check_convergence(now);
+    }
+
+    /// Ends the false positives by and about a process that has stopped or called leave, and
+    /// excuses it from the messages that it has yet to receive.
+    fn stop_observing(&mut self, slot: Slot, member: MemberId, now: Time) {
+        for incidents in
+            [&mut self.false_positives, &mut self.post_partition, &mut self.partition_deaths]
+        {
+            incidents.close(member, now);
+            incidents.stopped(slot, now);
+        }
+        let nobody_runs = self.levels.processes.running().len() == 0;
+        let known = self.open_changes.select(|change| {
+            // The last node that could have detected the crash crashed at the same instant.
+            change.unknown_to_all |= nobody_runs && change.began == now;
+            change.coverage.stopped(slot, now);
+            change.statuses.retain(|(observer, _)| *observer != slot);
+            change.is_known()
+        });
+        self.changes_known(known, now);
+        self.delegates.each_mut().for_each(|m| m.excuse(slot, now));
     }
 
     /// Called after the node on a slot stops or leaves. Keeps the member active if another active
@@ -473,7 +511,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
         ended: Option<Occurrence>,
         cluster: &ClusterRef<'_>,
     ) -> Option<&SideMap> {
+        self.advance(cluster);
         self.reachability.update(cluster, &self.levels.processes)?;
+        self.lists.request_audit(cluster.now);
         let name = ended.map_or_else(String::new, |occurrence| self.occurrence_name(occurrence));
         self.delegates
             .each_mut()
@@ -761,11 +801,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.gossip_deadline(slot, mult, cluster)
     }
 
-    /// Returns the nodes that should receive what a slot sends now: the other running members of its
-    /// cluster.
+    /// Returns the nodes that should receive what a slot sends now: the other members of its
+    /// cluster that are running and not leaving.
     pub(crate) fn receivers(&self, slot: Slot, cluster: &ClusterRef<'_>) -> SlotBits {
         let reach = &self.reachability;
-        let mut receivers = self.levels.processes.running_before(cluster.now);
+        let mut receivers = self.levels.processes.active_before(cluster.now);
         receivers.remove(slot);
         if self.has_duplicate_names || reach.has_separate_clusters() {
             receivers.retain(|other| {

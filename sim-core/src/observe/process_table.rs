@@ -84,10 +84,10 @@ impl ProcessTable {
         &self.running
     }
 
-    /// Returns the slots whose process started before `now` or at the start of the run. Only these
-    /// are expected to learn of a change that occurs now.
-    pub fn running_before(&self, now: Time) -> SlotBits {
-        let mut all = self.running.clone();
+    /// Returns the active slots whose process started before `now` or at the start of the run. Only
+    /// these are expected to learn of a change that occurs now.
+    pub fn active_before(&self, now: Time) -> SlotBits {
+        let mut all = self.active.clone();
         for &slot in self.latest_started.iter().filter(|&&slot| !self.started_before(slot, now)) {
             all.remove(slot);
         }
@@ -144,9 +144,9 @@ mod tests {
         processes.started(Slot(1), Time(10));
         assert!(processes.all_active() && processes.stopped(Slot(0), Time(30)));
         processes.started(Slot(0), Time(50));
-        assert_eq!(processes.running_before(Time(50)).iter().collect::<Vec<_>>(), [Slot(1)]);
+        assert_eq!(processes.active_before(Time(50)).iter().collect::<Vec<_>>(), [Slot(1)]);
         assert_eq!(
-            processes.running_before(Time(51)).iter().collect::<Vec<_>>(),
+            processes.active_before(Time(51)).iter().collect::<Vec<_>>(),
             [Slot(0), Slot(1)]
         );
         assert!(processes.left(Slot(0)) && !processes.left(Slot(0)) && !processes.all_active());

@@ -527,6 +527,9 @@ impl Outbox for NodeOutbox<'_> {
                 }
                 let b = u64::from(target.0) << 40 ^ after;
                 self.kernel.record_effect(self.slot, EffectKind::Timer, end as u64, b);
+                if end == ProbeEnd::Stream {
+                    return self.kernel.pending_events.push(event);
+                }
             }
             Event::IndirectProbe { target, .. } => {
                 counts.direct_timeouts += 1;

@@ -295,6 +295,7 @@ impl Pool<'_> {
         self.history.leaving.insert(slot, self.kernel.now);
         emit!(self, slot, watch::Event::LeaveCalled);
         self.call_application(slot, ApplicationCall::Leave(timeout));
+        self.release_waiting_entries();
     }
 
     /// Handles the return of a node's leave call.

@@ -323,6 +323,9 @@ impl Pool<'_> {
         if self.delegate_renames(slot) && self.history.incarnations.contains_key(&slot) {
             self.rename(slot);
         }
+        let (member, cluster) = (self.member(slot), super::cluster_ref!(self));
+        self.kernel.metrics.advance(&cluster);
+        self.kernel.metrics.lists.started(slot, member, self.kernel.now);
         let i = slot.index();
         let attributes = if let Some(&last) = self.history.attributes.get(&slot) {
             let (address, protocol) = (self.host(slot).address, self.config(slot).protocol_version);

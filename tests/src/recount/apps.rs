@@ -168,8 +168,10 @@ impl MetricFamily for Apps {
                 let counters = counters.flat_map(|(_, metrics)| *metrics);
                 counters.chain(&MESSAGES).for_each(|metric| recount.count(metric, 0));
             }
-            ("process", "stopped") => {
-                self.stopped.insert(line.text("node").to_owned(), line.time);
+            ("process", what @ ("stopped" | "leaves")) => {
+                if what == "stopped" {
+                    self.stopped.insert(line.text("node").to_owned(), line.time);
+                }
                 self.messages.stop(line.slot(), line.time, |_| true);
                 self.messages.close_complete(world, recount);
             }

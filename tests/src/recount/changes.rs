@@ -174,6 +174,7 @@ impl Changes {
                 if let Some(event) = world.entry(slot, &["leave", "scale", "goes on"]) {
                     self.begin(world, slot, event, NodeChange::Leave);
                 }
+                self.open.iter_mut().for_each(|change| change.spread.stop(slot, world.now));
             }
             "started" => {
                 self.end_undone(world, slot, recount, |kind| {

@@ -1,5 +1,7 @@
 //! The time that the cluster takes after a change to converge and stay converged.
 
+use std::collections::BTreeSet;
+
 use super::{Line, MetricFamily, Node, Record, Recount, Sample, World};
 
 /// Actions that send Serf or application messages without changing any member list.
@@ -34,6 +36,8 @@ pub struct Convergence {
     correct_since: Option<u64>,
     /// Whether a partition separates active nodes of the same cluster.
     is_partitioned: bool,
+    /// The nodes that have exited on their own and have not been restarted.
+    exited: BTreeSet<String>,
     /// The changes that were followed by another while the lists were incorrect, and still are.
     unsettled: Vec<u64>,
     /// The convergence time and start time of each earlier change that was not skipped.
@@ -91,6 +95,11 @@ impl Convergence {
 
 impl MetricFamily for Convergence {
     fn line(&mut self, world: &World, line: &Line, _recount: &mut Recount) {
+        if line.is("serf", "shutdown") {
+            self.exited.insert(line.slot().to_owned());
+        } else if line.is("process", "started") {
+            self.exited.remove(line.slot());
+        }
         if !matches!(line.kind(), "run" | "script" | "process" | "state" | "reach") {
             return;
         }
@@ -122,7 +131,8 @@ impl MetricFamily for Convergence {
     fn end(&mut self, _world: &World, recount: &mut Recount) {
         self.settle(u64::MAX);
         let changed = self.changed.unwrap_or(0);
-        let slowest = self.correct_since.filter(|_| !self.is_partitioned).and_then(|since| {
+        let is_whole = !self.is_partitioned && self.exited.is_empty();
+        let slowest = self.correct_since.filter(|_| is_whole).and_then(|since| {
             self.times.iter().copied().chain([(since.saturating_sub(changed), changed)]).max()
         });
         recount.samples.push(Sample {

@@ -82,7 +82,7 @@ impl Endpoints {
                 "endpoint" if line.flag("given") => {
                     spreads.update(line.time, |key, at| (*key, at) == (number, slot));
                 }
-                "stopped" => spreads.stop(slot, line.time, |_| true),
+                "stopped" | "leaves" => spreads.stop(slot, line.time, |_| true),
                 "network left" => spreads.stop(slot, line.time, |key| all[key].network == number),
                 _ => {}
             }

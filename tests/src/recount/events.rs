@@ -48,6 +48,7 @@ impl MetricFamily for Events {
                     recount.count("event.pushpull", arrivals);
                 }
             }
+            ("process", "leaves") => self.open.stop(slot, world.now, |_| true),
             ("process", "stopped") => {
                 self.open.stop(slot, world.now, |_| true);
                 self.heard.retain(|(at, _)| at != slot);

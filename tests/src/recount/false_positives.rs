@@ -81,6 +81,9 @@ impl FalsePositives {
         if !node.runs || node.called_leave || node.name != member || subject == observer {
             return;
         }
+        if world.node(&observer).called_leave {
+            return;
+        }
         let key = (observer.clone(), member.clone());
         let was_suspect = line.text("old") == "suspect";
         let since = if was_suspect { self.suspected[&key] } else { line.time };
@@ -140,6 +143,7 @@ impl MetricFamily for FalsePositives {
                 if what == "stopped" || what == "leaves" {
                     for metric in [FALSE, POST_PARTITION, PARTITION] {
                         recount.incidents.close(metric, line.text("node"), line.time);
+                        recount.incidents.remove_observer(slot, line.time, |of, _| of == metric);
                     }
                 }
             }

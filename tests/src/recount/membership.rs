@@ -133,14 +133,18 @@ impl MetricFamily for Membership {
                 self.refutations.push(Refutation { spread, incarnation });
                 self.refuted(world, recount);
             }
-            ("process", "leaves") => self.leaves.push(Leave {
-                slot: line.slot().to_owned(),
-                subject: line.text("node").to_owned(),
-                began: line.time,
-                returned: None,
-                failed: false,
-                is_over: false,
-            }),
+            ("process", "leaves") => {
+                self.leaves.push(Leave {
+                    slot: line.slot().to_owned(),
+                    subject: line.text("node").to_owned(),
+                    began: line.time,
+                    returned: None,
+                    failed: false,
+                    is_over: false,
+                });
+                self.refutations.iter_mut().for_each(|r| r.spread.stop(line.slot(), line.time));
+                self.refuted(world, recount);
+            }
             (_, "leave returned") => {
                 let open = |leave: &&mut Leave| {
                     let same = leave.slot == line.slot() && leave.subject == line.text("node");

@@ -197,8 +197,10 @@ impl MetricFamily for Queries {
             ("serf", "ack" | "response") => {
                 self.all.iter_mut().filter(ours).for_each(|q| q.receive(world, line, recount));
             }
-            ("process", "stopped") => {
-                for query in self.all.iter_mut().filter(|query| query.closed.is_none()) {
+            ("process", what @ ("stopped" | "leaves")) => {
+                // A leaving node still collects the answers to its own queries.
+                let is_affected = |query: &Query| what == "stopped" || query.asker != slot;
+                for query in self.all.iter_mut().filter(|q| q.closed.is_none() && is_affected(q)) {
                     query.closed = (query.asker == slot).then_some((line.time, State::Stopped));
                     query.acks.expected.stop(slot, line.time);
                     query.responses.expected.stop(slot, line.time);

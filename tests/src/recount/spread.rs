@@ -104,6 +104,7 @@ pub fn eligible(world: &World, origin: &str, fits: impl Fn(&str, &Node) -> bool)
     let is_eligible = |(slot, node): &(&String, &Node)| {
         // A node that starts at the same instant is not eligible, unless the run starts then.
         (node.started < world.now || node.started == 0)
+            && !node.called_leave
             && node.name != *sender
             && world.is_same_cluster(origin, slot)
             && fits(slot, node)

@@ -1,1 +1,138 @@
 //! Verdicts on gossip pools.
+
+use wavetank_sim_core::{
+    cluster::Simulation,
+    metrics::{self, Metric},
+    outcome::{Outcome, Reason},
+};
+
+use crate::common::{plan, plan_of};
+
+/// Runs a scenario in `tests/data/verdicts`.
+macro_rules! case {
+    ($name:literal, $seed:expr) => {
+        Simulation::run(
+            &plan(include_str!(concat!("../../../data/verdicts/", $name, ".yaml"))),
+            $seed,
+        )
+    };
+}
+
+fn samples(outcome: &Outcome, metric: &Metric) -> Vec<Option<u64>> {
+    outcome.samples.iter().filter(|sample| sample.metric == metric).map(|s| s.value).collect()
+}
+
+/// Describes each problem as `check: subject, reason, nodes`, with `(open)` if it never ends.
+fn problems(outcome: &Outcome) -> Vec<String> {
+    let line = |p: &wavetank_sim_core::outcome::Problem| {
+        let (check, nodes) = (p.metric.trim_start_matches("problems."), p.nodes.join(" "));
+        let open = if p.until.is_none() { " (open)" } else { "" };
+        format!("{check}: {}, {}, {nodes}{open}", p.subject, p.reason.text())
+    };
+    outcome.problems.iter().map(line).collect()
+}
+
+#[track_caller]
+fn check(cluster: &str, duration: &str, timeline: &[&str], wanted: &[&str]) {
+    let outcome = Simulation::run(&plan_of(cluster, "", duration, timeline), 1);
+    assert_eq!(problems(&outcome), wanted);
+}
+
+#[test]
+fn agents_that_exit_are_problems_and_prevent_convergence() {
+    let outcome = case!("agents-quit-and-cluster-converges", 1);
+    let exits = outcome.problems.iter().filter(|p| p.metric == metrics::EXITS_CHECK.name);
+    assert_eq!(exits.map(|p| p.reason).collect::<Vec<_>>(), [Reason::NameConflict; 9]);
+    assert_eq!(samples(&outcome, &metrics::CONVERGENCE), [None]);
+}
+
+#[test]
+fn a_leaving_node_is_not_expected_to_learn_of_another_leave() {
+    for seed in 1..=4 {
+        let outcome = case!("two-nodes-leave", seed);
+        let times = samples(&outcome, &metrics::DISSEMINATION_T100);
+        assert!(
+            times.len() == 2 && times.iter().all(|time| time.is_some_and(|t| t < 5_000_000_000))
+        );
+        assert_eq!(outcome.problems, []);
+    }
+}
+
+#[test]
+fn a_closed_udp_port_is_a_problem_but_packet_loss_is_not() {
+    let outcome = case!("udp-closed-everywhere", 1);
+    let found: Vec<_> = outcome.problems.iter().map(|p| (&*p.subject, p.reason, p.count)).collect();
+    assert!(found.contains(&("gossip pool", Reason::UdpBlocked, 8)), "{found:?}");
+    let lossy = Simulation::run(&plan_of("nodes: 2", "loss: 2%", "1h", &[]), 1);
+    assert!(
+        lossy.counters.iter().any(|c| c.metric == &metrics::PROBES_SAVED_BY_TCP && c.count > 99)
+    );
+    assert_eq!(lossy.problems, []);
+    let late = ["at: 55s, block: {nodes: node-1, protocol: udp}"];
+    let late = Simulation::run(&plan_of("nodes: 4", "", "1m", &late), 1);
+    assert!(late.problems.iter().any(|p| p.reason == Reason::UdpBlocked));
+}
+
+#[test]
+fn a_split_wan_pool_is_a_problem_and_prevents_convergence() {
+    let outcome = case!("wan-split-unseen", 1);
+    let split = "split: WAN pool, partition, west-0.dc2 west-1.dc2 west-2.dc2 (open)";
+    assert_eq!(problems(&outcome), [split]);
+    assert_eq!(samples(&outcome, &metrics::CONVERGENCE), [None]);
+}
+
+#[test]
+fn a_split_is_a_problem_if_it_is_long_or_lasts_until_the_end() {
+    let serf = "preset: serf-lan, nodes: 6";
+    check(serf, "4m", &["at: 10s, for: 20s, partition: node-5"], &[]);
+    let ended = ["split: gossip pool, partition, node-5"];
+    check(serf, "6m", &["at: 10s, for: 3m, partition: node-5"], &ended);
+    let open = ["split: gossip pool, partition, node-5 (open)"];
+    check(serf, "1m", &["at: 59s, partition: node-5"], &open);
+    let forgotten = ["split: gossip pool, not rejoined, node-5 (open)"];
+    check("nodes: 6", "4m", &["at: 10s, for: 2m, partition: node-5"], &forgotten);
+}
+
+#[test]
+fn a_split_survives_restarts_on_either_side() {
+    let partition = "at: 10s, for: 5m, partition: node-5";
+    for restart in ["nodes: node-5, delay: 2s", "nodes: node-5, name: new", "nodes: node-1"] {
+        let restart = format!("at: 30s, every: 40s, until: 6m, restart: {{{restart}}}");
+        let plan = plan_of("preset: serf-lan, nodes: 6", "", "8m", &[partition, &restart]);
+        let outcome = Simulation::run(&plan, 1);
+        let splits = outcome.problems.iter().filter(|p| p.metric == metrics::SPLIT_CHECK.name);
+        let longest = splits.map(|split| split.duration / 1_000_000_000).max();
+        assert!(longest > Some(270), "{restart}: {:?}", outcome.problems);
+    }
+}
+
+#[test]
+fn a_straggler_is_a_problem_only_without_push_pull_sync() {
+    let timeline = ["at: 10s, for: 2s, block: node-3", "at: 10s, update: node-0"];
+    check("nodes: 4", "4m", &timeline, &[]);
+    let stale = ["members: node-0, outdated metadata, node-3 (open)"];
+    check("nodes: 4, config: {push_pull_interval: 0s}", "4m", &timeline, &stale);
+}
+
+#[test]
+fn a_member_that_only_serf_has_dropped_is_a_problem() {
+    let cluster = "preset: serf-lan, nodes: 3, config: {push_pull_interval: 0s}";
+    let pruned = ["at: 10s, force-leave: {nodes: node-2, by: node-0, prune: true}"];
+    let outcome = Simulation::run(&plan_of(cluster, "", "3m", &pruned), 1);
+    let found: Vec<_> = outcome.problems.iter().map(|p| (&*p.subject, p.reason)).collect();
+    assert_eq!(found, [("node-2", Reason::StuckLeaving)]);
+}
+
+#[test]
+fn overlapping_joins_and_updates_are_not_problems() {
+    // Each event takes longer than the interval between them, and the deadline is about 70s.
+    let cluster = "groups: [{name: seed, nodes: 1}, {name: node, nodes: 29}], \
+                   config: {push_pull_interval: 10s, suspicion_max_timeout_mult: 1}";
+    for event in [
+        "at: 1s, every: 300ms, update: node-00",
+        "at: 1s, every: 14500ms, rolling-restart: {nodes: {group: node}, every: 500ms, via: seed-0}",
+    ] {
+        let outcome = Simulation::run(&plan_of(cluster, "latency: 200ms", "90s", &[event]), 1);
+        assert_eq!(outcome.problems, [], "{event}");
+    }
+}

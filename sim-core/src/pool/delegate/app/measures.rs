@@ -394,6 +394,9 @@ impl Measures for AppMeasures {
         for endpoint in self.endpoints.stopped(slot, now) {
             self.container_gone(endpoint, Ending::Superseded, now);
         }
+    }
+
+    fn excuse(&mut self, slot: Slot, now: Time) {
         self.spreads.stopped(slot, now, |_| true);
     }
 

@@ -202,9 +202,13 @@ impl Measures for SerfMeasures {
             .restarted(member, slot, now, |observer, slot| reach.is_partitioned(observer, slot));
     }
 
+    fn excuse(&mut self, slot: Slot, now: Time) {
+        self.spreads.stopped(slot, now, |_| true);
+        self.queries.excuse(slot, now);
+    }
+
     fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
         self.periodic.stopped(slot, now);
-        self.spreads.stopped(slot, now, |_| true);
         self.queries.stopped(slot, now);
         self.members.stopped(slot, member, now);
     }
@@ -275,8 +279,11 @@ impl MetricsCollector {
         {
             self.leave_failed(member, slot, cluster.now, cluster.hosts.len());
         }
-        if let Event::Status { member, old: Status::Failed, .. } = *event {
-            self.left_as_failed.remove_observer(member, slot, cluster.now);
+        if let Event::Status { member, old, new } = *event {
+            if old == Status::Failed {
+                self.left_as_failed.remove_observer(member, slot, cluster.now);
+            }
+            self.serf_status_changed(slot, member, new, cluster);
         }
         if has_complete {
             self.record_known_spreads();

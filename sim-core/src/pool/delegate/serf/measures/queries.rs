@@ -204,16 +204,18 @@ impl Queries {
         }
     }
 
-    /// Records that the process on a slot has stopped. This ends the wait for its answers to open
-    /// queries, and for all answers to its own.
+    /// Ends the wait for a slot's answers to the open queries of other nodes.
+    pub fn excuse(&mut self, slot: Slot, now: Time) {
+        for query in self.open().filter(|query| query.asker.0 != slot) {
+            query.acks.end(slot, Ending::Stopped, now);
+            query.responses.end(slot, Ending::Stopped, now);
+        }
+    }
+
+    /// Ends the wait for all answers to the queries of a process that has stopped.
     pub fn stopped(&mut self, slot: Slot, now: Time) {
-        for query in self.open() {
-            if query.asker.0 == slot {
-                query.close(Ending::Stopped, now);
-            } else {
-                query.acks.end(slot, Ending::Stopped, now);
-                query.responses.end(slot, Ending::Stopped, now);
-            }
+        for query in self.open().filter(|query| query.asker.0 == slot) {
+            query.close(Ending::Stopped, now);
         }
     }
 

@@ -78,7 +78,7 @@ pub(crate) fn measure(view: &MetricView<'_>, aggregate: Aggregate) -> Option<Num
         (MetricKind::Counter, Aggregate::Share) => view.share().map(Number::Fractional),
         (MetricKind::Gauge, Aggregate::Min) => view.min().map(Number::Fractional),
         (MetricKind::Gauge, Aggregate::Max) => view.max().map(Number::Fractional),
-        (MetricKind::Gauge, Aggregate::Mean | Aggregate::Value) => {
+        (MetricKind::Gauge, Aggregate::Mean | Aggregate::Value) | (_, Aggregate::Duration) => {
             view.mean().map(Number::Fractional)
         }
         // The parser rejects all other combinations.

@@ -1,10 +1,10 @@
 //! The scorecard: the metrics that every run, comparison, sweep and search shows.
 //!
 //! A setting that improves one of them usually costs another, so they are always shown together.
-//! The main rows are listed here. Every other metric whose role is `Problem` gets a row when needed.
+//! The main rows are listed here. Every other problem and symptom gets a row when needed.
 
 use wavetank_sim_core::{
-    metrics::{self, METRICS, Metric},
+    metrics::{self, METRICS, Metric, PROBLEMS},
     outcome::{MetricKind, Unit},
     threshold::Aggregate::{self, Count, Mean, Median, Rate, Share},
 };
@@ -112,18 +112,18 @@ pub fn all() -> impl Iterator<Item = Statistic> {
 
 /// Returns every metric that [`statistics`] reads, apart from the denominators of shares.
 pub fn inputs() -> impl Iterator<Item = &'static Metric> {
-    ROWS.iter().map(|row| row.1).chain(problems()).chain(FLAPPING_INPUTS)
+    ROWS.iter().map(|row| row.1).chain(guarded()).chain(FLAPPING_INPUTS)
 }
 
-fn problems() -> impl Iterator<Item = &'static Metric> {
+fn guarded() -> impl Iterator<Item = &'static Metric> {
     METRICS.iter().copied().filter(|metric| metric.is_guarded())
 }
 
-/// Returns the metrics by which reports are compared: the main rows, every problem that occurred in
-/// any report, and one measured time for each other topic that can have a problem.
+/// Returns the metrics by which reports are compared: the problems that occurred in any report,
+/// the main rows, every symptom that occurred, and one measured time for each other guarded topic.
 pub fn statistics(reports: &[&Report]) -> Vec<Statistic> {
     let mut statistics = main_statistics(reports);
-    for metric in problems() {
+    for metric in guarded() {
         let occurred = reports.iter().any(|report| report.occurrences(metric) > 0);
         let is_trend = metric.kind == MetricKind::Trend;
         let needs_row = if is_trend {
@@ -137,7 +137,21 @@ pub fn statistics(reports: &[&Report]) -> Vec<Statistic> {
             statistics.extend(max_if_missing_is_hidden(&statistics, metric, reports));
         }
     }
-    statistics
+    let problems = problem_statistics(reports);
+    statistics.retain(|statistic| !problems.contains(statistic));
+    [problems, statistics].concat()
+}
+
+/// Returns the frequency of each problem that occurred in any report, worst first. A health check
+/// that failed in several reports also has its duration.
+pub fn problem_statistics(reports: &[&Report]) -> Vec<Statistic> {
+    let of_problem = |&metric: &&'static Metric| {
+        let affected = reports.iter().filter(|report| report.occurrences(metric) > 0).count();
+        let has_duration = affected > 1 && metric.is_check();
+        let duration = has_duration.then_some(Statistic::new(metric, Aggregate::Duration));
+        (affected > 0).then_some(Statistic::default_for(metric)).into_iter().chain(duration)
+    };
+    PROBLEMS.iter().flat_map(of_problem).collect()
 }
 
 /// Returns a trend's `max` if a report has missing samples that none of `statistics` reveals. A
@@ -182,15 +196,15 @@ pub fn position(statistic: &Statistic) -> Option<usize> {
 pub fn label(statistic: &Statistic) -> String {
     match position(statistic) {
         Some(row) => ROWS[row].0.to_owned(),
+        None if statistic.aggregate == Aggregate::Duration => {
+            format!("{}, duration", statistic.metric.wording().label)
+        }
         None if statistic.metric.is_guarded()
             && *statistic == Statistic::default_for(statistic.metric) =>
         {
             let (noun, short) = (statistic.metric.noun, statistic.metric.wording().label);
-            capitalized(if noun.len() > MAX_LABEL && short.len() < noun.len() {
-                short
-            } else {
-                noun
-            })
+            let is_long = noun.len() > MAX_LABEL && short.len() < noun.len();
+            capitalized(if is_long || statistic.metric.is_problem() { short } else { noun })
         }
         None => capitalized(&full_name(statistic)),
     }
@@ -224,9 +238,8 @@ pub struct Change {
 impl Change {
     /// Measures a metric in two reports.
     pub fn new(statistic: Statistic, reports: [&Report; 2]) -> Self {
-        let counts =
-            statistic.metric.kind == MetricKind::Counter && statistic.metric.unit == Unit::Count;
-        let events = counts.then(|| reports.map(|r| r.view(statistic.metric).count()));
+        let events =
+            statistic.counts_events().then(|| reports.map(|r| r.view(statistic.metric).count()));
         let values = reports.map(|report| statistic.value(report));
         let is_new_problem = values[0].is_none()
             && reports[1].occurrences(statistic.metric) > 0
@@ -307,8 +320,10 @@ pub fn ratio(ratio: f64) -> String {
 
 /// Returns a metric's name with the word for its direction, such as `fewer false positives`.
 fn comparative(statistic: &Statistic, grows: bool) -> String {
-    let noun = noun(statistic);
+    let is_duration = statistic.aggregate == Aggregate::Duration;
+    let noun = if is_duration { statistic.metric.noun.to_owned() } else { noun(statistic) };
     let words = match statistic.metric.kind {
+        _ if is_duration => ["shorter", "longer"],
         _ if statistic.unit() != statistic.metric.unit => ["fewer", "more"],
         MetricKind::Counter => ["fewer", "more"],
         MetricKind::Trend if noun.ends_with(" time") => ["shorter", "longer"],

@@ -67,7 +67,10 @@ pub(crate) fn stability(view: &MetricView<'_>, t: &Threshold, actual: f64) -> St
         }
         Aggregate::Rate => by_interval(view.rate_by_run()),
         Aggregate::Share => by_interval(view.share_by_run()),
-        Aggregate::Mean | Aggregate::Value if actual.is_finite() => by_interval(view.mean_by_run()),
+        Aggregate::Duration if no_events => monotone(view, t, actual, Ordering::Greater),
+        Aggregate::Mean | Aggregate::Value | Aggregate::Duration if actual.is_finite() => {
+            by_interval(view.mean_by_run())
+        }
         Aggregate::Min => monotone(view, t, actual, Ordering::Less),
         _ => monotone(view, t, actual, Ordering::Greater),
     }

@@ -91,6 +91,7 @@ pub fn plural(n: impl fmt::Display, noun: &str) -> String {
     match noun.strip_suffix("query") {
         _ if n == "1" => format!("{n} {noun}"),
         Some(start) => format!("{n} {start}queries"),
+        None if noun.ends_with("entry") => format!("{n} {}ies", noun.trim_end_matches('y')),
         None if noun.ends_with("sh") => format!("{n} {noun}es"),
         None => format!("{n} {noun}s"),
     }
@@ -103,10 +104,13 @@ pub(crate) fn capitalized(text: &str) -> String {
     first.chain(chars).collect()
 }
 
-/// Lowercases the first letter of a label: `Stale DNS` becomes `stale DNS`.
+/// Lowercases the first letter of a label: `Stale DNS` becomes `stale DNS`. An initial
+/// abbreviation or name stays as it is.
 pub(crate) fn uncapitalized(subject: &str) -> String {
     let mut subject = subject.to_owned();
-    if let Some(first) = subject.get_mut(..1) {
+    let is_name =
+        subject.starts_with("Raft") || subject.chars().nth(1).is_some_and(char::is_uppercase);
+    if let Some(first) = subject.get_mut(..1).filter(|_| !is_name) {
         first.make_ascii_lowercase();
     }
     subject
@@ -259,6 +263,7 @@ mod tests {
     #[test]
     fn uncapitalizing_preserves_abbreviations() {
         assert_eq!(uncapitalized("Stale DNS"), "stale DNS");
+        assert_eq!(uncapitalized("UDP blocked"), "UDP blocked");
     }
 
     #[test]

@@ -10,6 +10,7 @@ pub fn noun(statistic: &Statistic) -> String {
     match (statistic.metric.kind, statistic.aggregate) {
         (MetricKind::Trend, Aggregate::Count) => format!("{noun} samples"),
         (MetricKind::Trend, Aggregate::Max) => format!("max {noun}"),
+        (_, Aggregate::Duration) => format!("{} duration", statistic.metric.wording().noun),
         (_, Aggregate::Min) => format!("min {noun}"),
         (MetricKind::Trend, Aggregate::Percentile(p)) if p != MEDIAN => format!("p{p} {noun}"),
         (MetricKind::Gauge, Aggregate::Max) => format!("peak {noun}"),
@@ -29,6 +30,7 @@ pub(crate) fn aggregate(statistic: &Statistic) -> String {
         (Aggregate::Count, _) => "count".into(),
         (Aggregate::Rate, _) => "per node-hour".into(),
         (Aggregate::Share, _) => "percentage".into(),
+        (Aggregate::Duration, _) => "duration".into(),
     }
 }
 

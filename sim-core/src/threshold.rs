@@ -81,6 +81,9 @@ pub enum Aggregate {
     Value,
     /// A counter as a fraction of its total, such as late silences over all silences.
     Share,
+    /// The length of a health check's longest problem in a run, averaged over all runs. A run without
+    /// such a problem counts as zero.
+    Duration,
 }
 
 impl Aggregate {
@@ -88,7 +91,7 @@ impl Aggregate {
     pub const P99: Self = Self::Percentile(Percent::thousandths(99_000));
 
     /// The name of each aggregation except percentiles. The first spelling is the canonical one.
-    const WORDS: [(&'static str, Self); 9] = [
+    const WORDS: [(&'static str, Self); 10] = [
         ("min", Self::Min),
         ("max", Self::Max),
         ("avg", Self::Mean),
@@ -98,6 +101,7 @@ impl Aggregate {
         ("rate", Self::Rate),
         ("value", Self::Value),
         ("share", Self::Share),
+        ("duration", Self::Duration),
     ];
 
     /// Returns the names of the aggregations that apply to a metric.
@@ -105,6 +109,7 @@ impl Aggregate {
         match metric.kind {
             MetricKind::Trend => &["min", "max", "avg", "mean", "med", "p(N)", "count"],
             MetricKind::Counter if metric.whole().is_some() => &["count", "rate", "share"],
+            MetricKind::Counter if metric.is_check() => &["count", "rate", "duration"],
             MetricKind::Counter => &["count", "rate"],
             MetricKind::Gauge => &["min", "max", "avg", "mean", "value"],
         }
@@ -145,10 +150,11 @@ impl Aggregate {
 
     /// Returns the unit of the aggregated value. For [`Aggregate::Rate`], the value is per
     /// node-hour.
-    fn unit(self, metric: &Metric) -> Unit {
+    pub fn unit(self, metric: &Metric) -> Unit {
         match (self, metric.kind) {
             (Self::Count, MetricKind::Trend) => Unit::Count,
             (Self::Share, _) => Unit::Share,
+            (Self::Duration, _) => Unit::Nanoseconds,
             _ => metric.unit,
         }
     }

@@ -72,6 +72,8 @@ pub struct Counterexample {
     pub original_faults: usize,
     /// The verdict of the failed check.
     pub verdict: ThresholdVerdict,
+    /// The problem that the failed check counts, or else the worst problem of the run.
+    pub problem: Option<String>,
     /// Why the run ended early, if that is the failure.
     pub ended_early: Option<String>,
 }
@@ -99,7 +101,7 @@ impl FuzzResult {
     pub fn problem(&self, check: &Check) -> Option<String> {
         match &self.failure {
             Some(failure) if failure.verdict.threshold().as_ref() == Some(&check.threshold) => {
-                let found = match failure.verdict.actual {
+                let mut found = match failure.verdict.actual {
                     None if check.threshold.metric == &metrics::CONVERGENCE => {
                         "member lists are still wrong at the end".to_owned()
                     }
@@ -108,6 +110,9 @@ impl FuzzResult {
                     }
                     _ => format!("found {}", failure.verdict.found()),
                 };
+                found.extend(
+                    failure.problem.as_ref().map(|problem| format!("; worst problem: {problem}")),
+                );
                 Some(failure.ended_early.clone().unwrap_or(found))
             }
             None if check.cases == 0 && !self.stopped => Some("no data in any case".to_owned()),
@@ -253,11 +258,16 @@ impl Fuzzer<'_> {
             }
         }
         let (minimal, report) = best;
+        let problems = report.problems();
+        let own = problems.iter().find(|kind| kind.metric == threshold.metric);
+        let problem =
+            own.or(problems.first()).map(|kind| format!("{} ({})", kind.name(), kind.worst()));
         Ok(Counterexample {
             scenario: self.template.scenario(&minimal, &[threshold], needs_settling(threshold))?,
             faults: minimal.0.entries().map(str::to_owned).collect(),
             original_faults: case.0.entries().len(),
             verdict: report.verdict(threshold),
+            problem,
             ended_early: report.unfinished.first().cloned(),
         })
     }

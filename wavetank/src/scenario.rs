@@ -11,7 +11,6 @@ use std::{
 };
 
 use wavetank_config_files::Imported;
-use wavetank_protocol::formulas;
 use wavetank_reports::{ScenarioInfo, report::OrderedMap, units};
 use wavetank_scenarios::{
     Overrides, Problem, Problems, Source,
@@ -339,19 +338,7 @@ pub(crate) fn scenario_info(checked: &wavetank_scenarios::CheckedScenario) -> Sc
         hash: checked.hash.clone(),
         description: checked.description.clone(),
         facts: facts(&checked.plan),
-        longest_suspicion_ns: longest_suspicion(&checked.plan),
     }
-}
-
-/// Returns the maximum time from a failed probe until the member is declared dead, assuming no
-/// confirmations.
-fn longest_suspicion(plan: &Plan) -> Option<u64> {
-    let configs = plan.cluster.configs.iter().map(|config| &config.memberlist);
-    let spans = configs.map(|config| {
-        let limits = formulas::suspicion_limits(config, plan.cluster.simulated_slots());
-        config.probe_interval.saturating_add(formulas::suspicion_timeout(limits, 0))
-    });
-    spans.max()
 }
 
 /// Returns the facts shown under a report's title.

@@ -23,9 +23,10 @@ export class Problems {
     this.worst = worst;
     this.list.replaceChildren(...worst.map((problem) => make("li", {},
       make("button", { class: "link", onclick: () => this.select(problem) }, problem.text),
-      make("span", { class: "note" }, `${problem.is_routine ? "routine, " : ""}seed ${problem.seed}`))));
+      make("span", { class: "note" }, `${problem.is_routine ? "routine, " : problem.is_symptom ? "symptom, " : ""}seed ${problem.seed}`))));
     const omitted = count > worst.length ? ` The list shows the worst of each kind, out of ${quantity(count, "count")}.` : "";
-    this.note.textContent = count ? `Click a problem to see its cause.${omitted}` : "These runs have no problems to explain.";
+    const hint = worst[0]?.is_symptom ? "No problems found. Click a symptom" : "Click a problem";
+    this.note.textContent = count ? `${hint} to see its cause.${omitted}` : "These runs have no problems to explain.";
     this.reset(outdated);
   }
 

@@ -9,6 +9,7 @@ use wavetank::{
     protocol::Nanos,
     reports::{explanation, units::plural},
     scenarios::{CheckedScenario, nearest},
+    sim_core::metrics::{ALL_PROBLEMS, metric},
 };
 
 use crate::{
@@ -39,7 +40,7 @@ pub struct Args {
     scenario: Option<String>,
     #[command(flatten)]
     source: Source,
-    /// List the problems, worst first, without explaining them
+    /// List the problems and symptoms, worst first, without explaining them
     #[arg(long, conflicts_with = "node")]
     list: bool,
     /// Explain the problem with this number in --list, or only problems of this metric
@@ -109,6 +110,14 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
             .note(&format!("`{}` fails its threshold, but it cannot be explained", failed.metric));
     }
     let problems = select(args, &checked, explain::problems(plan, &report), screen)?;
+    let runs = plural(report.runs.len(), "run");
+    if args.format == Format::Text
+        && args.node.is_none()
+        && !problems.is_empty()
+        && report.problems().is_empty()
+    {
+        screen.print(&format!("No problems found in {runs}. Showing symptoms instead.\n\n"))?;
+    }
     let (width, color) = (screen.width, screen.color);
     let print = |key, json: &dyn Fn(&str) -> String, text: &dyn Fn() -> String| match args.format {
         Format::Json => screen.print(&json(key)),
@@ -120,16 +129,15 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let text = || match problems[..] {
             [] => {
                 let kind = args.problem.as_ref().map(|metric| format!("`{metric}` "));
-                let runs = plural(report.runs.len(), "run");
                 format!("{}: no {}problems in {runs}\n", plan.name, kind.unwrap_or_default())
             }
             _ => explanation::list(&problems, width, color),
         };
         print("problems", &|key| explanation::json(key, &problems), &text)?;
     } else if is_breakdown {
-        let is_routine = problems[0].is_routine;
-        let problems: Vec<_> =
-            problems.into_iter().filter(|p| p.is_routine == is_routine).collect();
+        let level = |problem: &Problem| (problem.is_symptom, problem.is_routine);
+        let worst = level(&problems[0]);
+        let problems: Vec<_> = problems.into_iter().filter(|p| level(p) == worst).collect();
         let show = progress::fraction_bar(screen);
         let kinds = explain::breakdown(&checked, &problems, |done| {
             show("replaying runs", done);
@@ -186,11 +194,12 @@ fn explain_first(
             ));
         }
     }
-    match problems[1..].iter().filter(|problem| !problem.is_routine).count() {
+    let is_symptom = found.problem.is_symptom;
+    match problems[1..].iter().filter(|p| p.is_symptom == is_symptom && !p.is_routine).count() {
         0 => Ok(()),
         more => screen.print(&format!(
             "\n{}: see --list, and select one with --problem N\n",
-            plural(more, "more problem")
+            plural(more, if is_symptom { "more symptom" } else { "more problem" })
         )),
     }
 }
@@ -212,8 +221,11 @@ fn select(
         return Ok(vec![explain::view(plan.seed, node, about, at)]);
     }
     if let Some(about) = &args.about {
-        let is_about =
-            |p: &Problem| p.subject == *about || p.subject.ends_with(&format!(" on {about}"));
+        let is_about = |p: &Problem| {
+            p.subject == *about
+                || p.subject.ends_with(&format!(" on {about}"))
+                || p.check.is_some() && p.observers.contains(about)
+        };
         let is_observer = |problem: &Problem| problem.observers.contains(about);
         if problems.iter().any(is_about) {
             problems.retain(is_about);
@@ -235,8 +247,8 @@ fn select(
         metric.strip_prefix(wanted).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     };
     let mut metrics: Vec<&str> = explain::all_kinds().map(|(_, metric)| metric).collect();
-    if !metrics.iter().any(|metric| is_meant(metric)) {
-        if wavetank::sim_core::metrics::metric(wanted).is_some() && explain::covers(wanted) {
+    if wanted == ALL_PROBLEMS.name || !metrics.iter().any(|metric| is_meant(metric)) {
+        if metric(wanted).is_some() && explain::covers(wanted) {
             problems.retain(|problem| explain::concerns(problem, wanted));
             return Ok(problems);
         }

@@ -94,8 +94,8 @@ timeline:
 thresholds:
   # Time until all nodes mark the crashed node dead.
   detection.all: ["max < {bound}s"]
-  # Healthy nodes that were declared dead.
-  false_positives.episodes: ["count == 0"]
+  # Problems of any kind, such as a split cluster or a false positive.
+  problems: ["count == 0"]
 "#
     )
 }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use wavetank::{
     reports::terminal::style,
     sim_core::{
-        metrics::{METRICS, Metric},
+        metrics::{ALL_PROBLEMS, METRICS, Metric, PROBLEMS},
         outcome::Unit,
         threshold::{Aggregate, nearest},
     },
@@ -24,9 +24,14 @@ Use a metric and one of its aggregations in a threshold
 (--require 'detection.all: p99 < 20s') or with --metric detection.all:p99.
 p(N) is any percentile, such as p(99.9) or p99.
 
+The metrics problems.* are health checks on the true state of the cluster. Each
+counts the periods that outlasted the protocol's own time to repair them, or that
+cannot end without an operator. 'problems: count == 0' forbids all problems.
+
 Examples:
   wavetank metrics
-  wavetank metrics detection")]
+  wavetank metrics detection
+  wavetank metrics problems")]
 pub struct Args {
     /// Show only metrics whose name or description contains this text
     filter: Option<String>,
@@ -53,12 +58,28 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 
 fn entry(metric: &Metric, screen: &Screen) -> String {
     let mut out = format!("{} ({})\n", screen.style(style::BOLD, metric.name), unit(metric.unit));
-    for line in wrap(metric.help, 78) {
+    for line in
+        wrap(metric.help, 78).into_iter().chain(role(metric).iter().flat_map(|r| wrap(r, 78)))
+    {
         let _ = writeln!(out, "  {line}");
     }
     let aggregations = format!("Aggregations: {}", Aggregate::spellings(metric).join(", "));
     let _ = writeln!(out, "  {}", screen.style(style::FAINT, &aggregations));
     out
+}
+
+/// Returns how a metric relates to the list of problems, if it does.
+fn role(metric: &Metric) -> Option<String> {
+    let names: Vec<&str> = PROBLEMS.iter().map(|problem| problem.name).collect();
+    if metric == &ALL_PROBLEMS {
+        Some(format!("The sum of these counters, most harmful first: {}", names.join(", ")))
+    } else if metric.is_check() {
+        let text = "Health check: a period counts toward `problems` if it outlasts its deadline, or \
+                    if the run ends and no timer can repair it";
+        Some(text.to_owned())
+    } else {
+        metric.is_problem().then(|| "Each one counts toward `problems`".to_owned())
+    }
 }
 
 const fn unit(unit: Unit) -> &'static str {

@@ -30,6 +30,11 @@ fn the_bounds_and_thresholds_of_the_file_apply() {
         ("fuzz: {faults: [partition, crash], max_duration: 2s}", 0, "PASS: no failure in 16 cases"),
         ("fuzz: {faults: crash}\nthresholds: {detection.all: max < 1s}", 99, "has 1 fault"),
         ("fuzz: {faults: update}\nthresholds: {heal: max < 1m}", 99, "no data in any case"),
+        (
+            "fuzz: {faults: pause, properties: []}\nthresholds: {problems: count == 0}",
+            99,
+            "; worst problem: ",
+        ),
         ("thresholds: {bandwidth.node: avg < 1B/s}", 99, "fails without any added fault"),
         // A workload stops repeating before the cluster is expected to converge.
         (

@@ -39,6 +39,24 @@ fn the_answer_is_the_same_in_every_format() {
 }
 
 #[test]
+fn settings_with_a_new_problem_never_get_a_check_mark() {
+    let shell = Shell::new();
+    let scenario = "version: 1\nname: gc\nduration: 50s\n\
+                    cluster: {nodes: 6, config: {suspicion_mult: 12}}\n\
+                    timeline: [{at: 1s, crash: node-1}, {at: 25s, for: 9s, pause: node-2}]\n";
+    shell.write("gc.yaml", scenario);
+    let search =
+        "tune gc.yaml --vary suspicion_mult=4,12 --goal detection.all:med --seeds 2 --quiet";
+    for (options, wanted) in [
+        ("", "✓ keep the current settings"),
+        ("--max-regression off", "○ use suspicion_mult 4; largest trade-off: more false positives"),
+    ] {
+        let done = shell.run(&format!("{search} {options}"));
+        assert!(one_line(&done.out).contains(wanted), "{}{}", done.out, done.err);
+    }
+}
+
+#[test]
 fn widen_replaces_the_range_of_a_searched_setting_only() {
     let shell = Shell::new();
     let wider = "--goal bandwidth.node:avg --widen probe_interval=1s,1500ms --format json";

@@ -1,6 +1,7 @@
 //! Explains why a threshold failed: the worst case, the worst sample, or the failing seeds.
 
 use wavetank_sim_core::{
+    metrics,
     outcome::{MetricKind, Unit},
     threshold::{Aggregate, Op, Threshold},
 };
@@ -63,12 +64,30 @@ pub fn find(report: &Report, verdict: &ThresholdVerdict) -> Blame {
         Op::Equal => verdict.actual.is_none_or(|actual| actual.value() > t.value),
         _ => true,
     });
-    by_case(report, verdict, wants_less)
+    let upper_limit = threshold.as_ref().filter(|_| wants_less);
+    upper_limit
+        .and_then(|threshold| by_problem(report, threshold))
+        .or_else(|| by_case(report, verdict, wants_less))
         .or_else(|| by_sample(report, threshold.as_ref()?, wants_less))
         .unwrap_or_else(|| Blame {
             words: by_seed(verdict, threshold.as_ref()),
             ..Blame::default()
         })
+}
+
+/// Finds the worst problem behind a health check, or behind the total of all problems.
+fn by_problem(report: &Report, threshold: &Threshold) -> Option<Blame> {
+    let is_total = threshold.metric == &metrics::ALL_PROBLEMS;
+    let mut problems = report.problems().into_iter();
+    let worst = problems
+        .find(|kind| is_total || kind.metric == threshold.metric && kind.metric.is_check())?;
+    let reason = worst.cases.first().and_then(|case| case.reason).filter(|_| !is_total);
+    let what = reason.map_or_else(|| worst.name(), |reason| reason.text().to_owned());
+    Some(Blame {
+        words: format!("{what} in seed {}", worst.seed),
+        detail: Some(format!("{} ({})", worst.name(), worst.worst())),
+        location: Some(RunLocation { seed: worst.seed, ..RunLocation::default() }),
+    })
 }
 
 /// Finds the worst case behind a counter. Cases can only explain the failure of an upper limit.

@@ -4,14 +4,14 @@
 use wavetank_sim_core::metrics::{self, Metric};
 
 use super::{
-    Answer, Tone, count, counter, number,
+    Answer, count, counter, number,
     times::{Timing, samples},
     troubles,
 };
 use crate::{
     document::{Cell, Table},
     report::{
-        MEDIAN, NO_DATA, Report,
+        NO_DATA, Report,
         stages::{self, Breakdown, STAGES, Stages},
     },
     units::{capitalized, plural, time},
@@ -45,50 +45,20 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     dns.into_iter().chain(has(&metrics::LOCKS_ACQUIRED).then(|| locks(report))).flatten().collect()
 }
 
-/// Returns the result that makes the best headline, if one is about DNS or locks.
-pub(super) fn most_serious<'a>(answers: &'a [Answer<'a>]) -> Option<&'a Answer<'a>> {
-    let about = |metric: &Metric| answers.iter().find(|answer| answer.is_about(metric));
-    let bad = |metric: &Metric| about(metric).filter(|answer| answer.tone == Tone::Bad);
-    // A time says more than a count, unless most runs have no overlap.
-    let is_typical = |answer: &&Answer<'_>| {
-        let samples = answer.times.as_ref().map(|times| &times.samples);
-        samples.is_some_and(|s| s.missing() > 0 || s.percentile(MEDIAN) != Some(0))
-    };
-    let problems = [
-        &metrics::LOCKS_OVERLAPS,
-        &metrics::LOCKS_LOST,
-        FAILOVER.metric,
-        STALE.metric,
-        MISSING.metric,
-    ];
-    about(OVERLAP.metric)
-        .filter(is_typical)
-        .or_else(|| problems.into_iter().find_map(bad))
-        .or_else(|| [FAILOVER.metric, STALE.metric].into_iter().find_map(about))
-}
-
 /// Returns the text before the finding and the finding, if `metric` is a time about DNS or locks.
-/// `never` names the runs in which the time never ended, and `median` is used without such runs.
-pub(super) fn finding(metric: &Metric, median: &str, never: Option<String>) -> Option<[String; 2]> {
-    let (subject, preposition, failure) = match metric {
-        _ if metric == STALE.metric => ("DNS returns a dead instance", "for", "until the end of"),
-        _ if metric == MISSING.metric => {
-            ("DNS omits a healthy instance", "for", "until the end of")
-        }
-        _ if metric == OVERLAP.metric => ("A lock has two holders", "for", "until the end of"),
-        _ if metric == FAILOVER.metric && never.is_some() => ("A lock", "", "never fails over in"),
-        _ if metric == FAILOVER.metric => ("A lock fails over", "in", ""),
+pub(super) fn finding(metric: &Metric, median: &str) -> Option<[String; 2]> {
+    let (subject, preposition) = match metric {
+        _ if metric == STALE.metric => ("DNS returns a dead instance", "for"),
+        _ if metric == FAILOVER.metric => ("A lock fails over", "in"),
         _ => return None,
     };
-    let finding =
-        never.map_or(format!("{preposition} {median}"), |runs| format!("{failure} {runs}"));
-    Some([format!("{subject} "), finding])
+    Some([format!("{subject} "), format!("{preposition} {median}")])
 }
 
-/// Returns a problem for services or locks that measured nothing, so that they do not look fine.
+/// Returns a warning for services or locks that measured nothing, so that they do not look fine.
 fn no_data<'a>(subject: &'static str, why: &str) -> Vec<Answer<'a>> {
     let answer = Answer::new(subject, None, format!("{NO_DATA} ({why})"));
-    vec![Answer { tone: Tone::Bad, problem: Some(why.to_owned()), ..answer }]
+    vec![answer.with_warning(why.to_owned())]
 }
 
 fn dns(report: &Report) -> Vec<Answer<'_>> {
@@ -144,14 +114,7 @@ fn locks(report: &Report) -> Vec<Answer<'_>> {
         .with_time(&samples(report, &metrics::LOCKS_RELEASE_TIME), "until Consul frees the lock")
         .with_time(&samples(report, &metrics::LOCKS_STOP_TIME), "until the old holder stops");
     let all = plural(number(acquired), "acquisition");
-    let two_holders = match report.view(&metrics::LOCKS_OVERLAPS).runs_with_events() {
-        0 => format!("0 in {all}"),
-        runs => format!(
-            "{} in {runs} of {}",
-            plural(number(overlaps), "period"),
-            plural(report.runs.len(), "run")
-        ),
-    };
+    let two_holders = format!("{} in {all}", number(overlaps));
     let lost_locks = format!("{} by a healthy holder, in {all}", number(lost));
     vec![
         failover,

@@ -5,21 +5,24 @@ use wavetank_sim_core::{
     outcome::Unit,
 };
 
-use super::{Answer, blame, capitalized, cases, headline, next_steps, sentence, verdict};
+use super::{
+    Answer, blame, capitalized, cases, headline, next_steps, problems::MAX_CASES, sentence, verdict,
+};
 use crate::{
     document::{Block, Cell, Document, Table, Visibility, html},
     plots::{PlanFacts, Plot},
     replay::Replay,
-    report::{CounterSummary, Expectations, NO_DATA, OrderedMap, Report, Run, Summary, excuses},
+    report::{
+        CounterSummary, Expectations, NO_DATA, OrderedMap, ProblemKind, Report, Run, Summary,
+        excuses,
+    },
     scorecard,
     stats::Interval,
     terminal::bars::{bars, bins},
     units::{from_name, human, plural},
 };
 
-/// The maximum number of cases listed for one problem.
-const MAX_CASES: usize = 20;
-/// The maximum number of rows in other tables.
+/// The maximum number of rows in a table.
 pub(super) const MAX_ROWS: usize = 200;
 
 impl Report {
@@ -49,7 +52,15 @@ impl Report {
         let table = scorecard::table(&statistics, &[("value", self)]);
         document.add(Visibility::HtmlOnly, scorecard::TITLE, scorecard::blocks(table, &statistics));
         document.add(Visibility::NotInText, "", vec![Block::Answers(answer_texts.collect())]);
-        document.add(Visibility::NotInText, "Problems", answers.iter().flat_map(trouble).collect());
+        let (problems, symptoms): (Vec<_>, Vec<_>) =
+            answers.iter().partition(|a| a.problem().is_some());
+        for (title, answers) in [("Problems", problems), ("Symptoms", symptoms)] {
+            document.add(
+                Visibility::NotInText,
+                title,
+                answers.into_iter().flat_map(trouble).collect(),
+            );
+        }
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(thresholds(self))]);
         super::real_agents::add_tables(&mut document, self);
         let steps = next_steps::steps(self, &answers, scenario);
@@ -89,9 +100,11 @@ impl Report {
     }
 }
 
-/// Returns the worst cases of a problem and a summary of the rest.
+/// Returns the worst cases of a problem or symptom, and a summary of the rest.
 fn trouble(answer: &Answer<'_>) -> Vec<Block> {
-    let Some(trouble) = &answer.trouble else { return Vec::new() };
+    let Some(trouble) = &answer.trouble else {
+        return answer.problem().map(ProblemKind::periods).unwrap_or_default();
+    };
     let (shown, others) = trouble.cases.split_at(trouble.cases.len().min(MAX_CASES));
     let row = |c: &cases::Case<'_>| {
         // `observers` names up to two nodes. Longer lists go in the help text.
@@ -264,7 +277,7 @@ fn add_timeline(document: &mut Document, report: &Report) {
 }
 
 /// Lists the first few names, followed by the number of remaining nodes out of `count`.
-pub(super) fn abbreviated_names(nodes: &[String], count: u64) -> String {
+pub(crate) fn abbreviated_names(nodes: &[String], count: u64) -> String {
     const SHOWN: usize = 4;
     let shown = nodes.len().min(SHOWN);
     let more = count.saturating_sub(shown as u64);

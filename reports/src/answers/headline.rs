@@ -1,5 +1,5 @@
-//! The headline of the HTML report and the playground: the most important result in one sentence,
-//! with its uncertainty and its underlying metric.
+//! The headline of the HTML report and the playground: the worst problem or else the main
+//! measurement in one sentence, with its uncertainty and its underlying metric.
 
 use wavetank_sim_core::{
     metrics::{self, Metric},
@@ -7,15 +7,17 @@ use wavetank_sim_core::{
 };
 
 use super::{
-    Answer, FALSE_POSITIVE_RATE, Tone,
+    Answer, Concern, FALSE_POSITIVE_RATE, Tone,
     apps::percentage,
-    discovery, number, only_about, sentence,
-    times::{ENDED_TOO_SOON, is_convergence_notable},
+    discovery, number, only_about,
+    problems::of_runs,
+    sentence,
+    times::{UNFINISHED, is_convergence_notable},
 };
 use crate::{
     document::{Headline, MetricByRun},
     plots::PlanFacts,
-    report::{Report, RunMetric, Summary},
+    report::{ProblemKind, Report, RunMetric, Summary},
     stats::bounds::share_interval,
     units::{brief, from_name},
 };
@@ -35,7 +37,7 @@ impl MetricByRun {
         let never = runs.iter().filter(|run| run.1.is_none()).count();
         let words = match (report.metrics.get(metric.name), never) {
             (Some(Summary::Trend(_)), never) if never > 0 => {
-                format!("never in {}", of_runs(never, &runs))
+                format!("never in {}", of_runs(never, runs.len()))
             }
             (Some(Summary::Trend(trend)), _) => {
                 trend.med.map_or("never".to_owned(), |v| brief(v as f64, metric.unit))
@@ -68,18 +70,39 @@ fn how_often(count: u64) -> String {
     }
 }
 
-/// `8 of 20 runs`, `all 20 runs`, `this run`.
-fn of_runs(some: usize, runs: &[(u64, Option<f64>)]) -> String {
-    match runs.len() {
-        1 => "this run".to_owned(),
-        all if some == all => format!("all {all} runs"),
-        all => format!("{some} of {all} runs"),
+/// Returns the headline of a report. `plan_facts` provides the partition duration.
+pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
+    let failure = || {
+        let why = report.unfinished.join("; ");
+        Headline { tone: Tone::Bad, finding: sentence(&why), ..Headline::default() }
+    };
+    if !report.unfinished.is_empty() {
+        return failure();
+    }
+    match report.problems().first() {
+        Some(worst) => problem(report, worst),
+        None => measurement(report, plan_facts).unwrap_or_else(failure),
     }
 }
 
-/// Returns the headline for the most important result of a report. `plan_facts` provides the
-/// partition duration.
-pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
+fn problem(report: &Report, worst: &ProblemKind<'_>) -> Headline {
+    let runs = of_runs(worst.runs as usize, report.runs.len());
+    let basis = MetricByRun::of(report, worst.metric);
+    let basis = MetricByRun { subject: worst.label(), worst: Some(worst.seed), ..basis };
+    let (finding, after) =
+        match worst.cases.first().and_then(|case| case.reason).zip(worst.length()) {
+            Some((reason, length)) => (
+                worst.label().to_owned(),
+                format!(" in {runs}. Worst case: {}, {length}.", reason.text()),
+            ),
+            None => (worst.counted(), format!(" in {runs}: {}.", worst.metric.wording().meaning)),
+        };
+    let uncertainty = uncertainty(report, worst.metric, &basis);
+    Headline { tone: Tone::Bad, before: String::new(), finding, after, uncertainty, basis }
+}
+
+/// Returns the headline of a report without problems: the measurement that its scenario is about.
+fn measurement(report: &Report, plan_facts: &PlanFacts) -> Option<Headline> {
     let mut answers = super::all(report);
     let has = |metric: &Metric| report.metrics.contains_key(metric.name);
     answers.retain(|answer| match answer.metric {
@@ -89,57 +112,31 @@ pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
         metric => metric.is_some_and(has) && answer.subject != FALSE_POSITIVE_RATE,
     });
     let about = |metric: &Metric| answers.iter().find(|answer| answer.is_about(metric));
-    let bad = |answer: &&Answer<'_>| answer.tone == Tone::Bad;
-    let most_serious = [
-        &metrics::FOREIGN_MEMBERS,
-        &metrics::HEAL,
-        &metrics::FALSE_POSITIVES,
-        &metrics::NOTIFICATIONS_MISSED,
-        &metrics::NOTIFICATIONS_DUPLICATES,
-        &metrics::NOTIFICATIONS_TIME,
-        &metrics::SILENCES_LATE,
-        &metrics::SILENCES_T100,
-    ];
-    // The length of an outage says more than the number of writes that failed in it.
-    let outage = about(&metrics::WRITES_FAILED).filter(bad).and(about(&metrics::WRITES_OUTAGE));
-    let chosen = about(&metrics::RAFT_VIOLATIONS)
-        .or_else(|| discovery::most_serious(&answers))
-        .or(outage)
-        .or_else(|| most_serious.into_iter().find_map(|metric| about(metric).filter(bad)))
-        .or_else(|| about(&metrics::HEAL).filter(|_| plan_facts.partition_duration.is_some()))
+    let occurred = |answer: &&Answer<'_>| answer.concern.is_some();
+    let answer = about(discovery::FAILOVER.metric)
+        .or_else(|| about(discovery::STALE.metric))
+        // The length of an outage says more than the number of writes that failed in it.
         .or_else(|| {
-            answers.iter().filter(bad).find(|answer| !answer.is_about(&metrics::CONVERGENCE))
+            about(&metrics::WRITES_FAILED).filter(occurred).and(about(&metrics::WRITES_OUTAGE))
         })
+        .or_else(|| about(&metrics::HEAL).filter(|_| plan_facts.partition_duration.is_some()))
+        .or_else(|| answers.iter().find(occurred))
         .or_else(|| {
             about(&metrics::CONVERGENCE).filter(|_| is_about_starting_members(answers.first()))
         })
-        .or_else(|| answers.first());
-    let chosen = chosen.and_then(|answer| Some((answer, answer.metric?)));
-    let Some((answer, metric)) = chosen.filter(|_| report.unfinished.is_empty()) else {
-        let why = report.unfinished.join("; ");
-        return Headline { tone: Tone::Bad, finding: sentence(&why), ..Headline::default() };
-    };
+        .or_else(|| answers.first())?;
+    let metric = answer.metric?;
     let report = &only_about(report, answer.subject, metric);
     let basis = MetricByRun { subject: answer.subject, ..MetricByRun::of(report, metric) };
     let [before, finding, after] = sentence_parts(report, answer, metric, &basis, plan_facts);
     let uncertainty = uncertainty(report, metric, &basis);
-    // Any time with two holders is bad, although the verdict lists only their count.
-    let tone = if metric == discovery::OVERLAP.metric { Tone::Bad } else { answer.tone };
-    Headline { tone, before, finding, after, uncertainty, basis }
+    Some(Headline { tone: answer.tone, before, finding, after, uncertainty, basis })
 }
 
 /// Returns whether a result is about nodes that start. Convergence matters more in that case,
 /// because dissemination time ignores other nodes that start at the same time.
 fn is_about_starting_members(answer: Option<&Answer<'_>>) -> bool {
     answer.is_some_and(|a| ["Join", "Restart", "Scaling", "Config change"].contains(&a.subject))
-}
-
-/// Returns whether any run has both missing and completed samples.
-fn has_mixed_run(report: &Report, basis: &MetricByRun) -> bool {
-    report.runs.iter().any(|run| {
-        let samples = || run.metrics.get(basis.metric).into_iter().flat_map(RunMetric::samples);
-        samples().any(|sample| sample.is_none()) && samples().any(|sample| sample.is_some())
-    })
 }
 
 /// Returns the text before the finding, the finding, and the text after it.
@@ -151,9 +148,14 @@ fn sentence_parts(
     plan_facts: &PlanFacts,
 ) -> [String; 3] {
     if let Some(times) = &answer.times {
-        let [before, finding] = time_parts(report, answer, metric, times.noun, basis, plan_facts);
-        let after = if times.ended_too_soon { ENDED_TOO_SOON } else { "" };
-        return [before, finding, format!("{after}.")];
+        let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
+        let [before, finding] = if times.ended_too_soon {
+            let runs = of_runs(never, basis.runs.len());
+            [format!("{}: ", answer.subject), format!("{UNFINISHED} ({runs})")]
+        } else {
+            time_parts(report, answer, metric, times.noun, basis, plan_facts)
+        };
+        return [before, finding, ".".to_owned()];
     }
     let runs = match basis.runs.len() {
         1 => "this run".to_owned(),
@@ -163,25 +165,15 @@ fn sentence_parts(
         let finding = format!("{} of {}", percentage(report, metric), whole.noun);
         [String::new(), finding, format!(" {after}.")]
     };
-    match &answer.problem {
+    match &answer.concern {
         _ if metric == &metrics::SILENCES_LATE => {
             fraction(&metrics::SILENCES, "reach a peer late or never")
         }
         _ if metric == &metrics::NOTIFICATIONS_DUPLICATES => {
             fraction(&metrics::NOTIFICATIONS, "are sent twice")
         }
-        Some(_) if metric == &metrics::FALSE_POSITIVES => [
-            "A running node is ".to_owned(),
-            format!("declared dead {} in {runs}", basis.words),
-            ".".to_owned(),
-        ],
-        _ if metric == &metrics::FOREIGN_MEMBERS => {
-            let merged = basis.runs.iter().filter(|run| run.1 != Some(0.0)).count();
-            let finding = format!("merge in {}", of_runs(merged, &basis.runs));
-            ["Separate clusters ".to_owned(), finding, ".".to_owned()]
-        }
-        Some(problem) => [String::new(), problem.clone(), format!(" in {runs}.")],
-        None => [format!("{}: ", answer.subject), answer.sentences[0].clone(), ".".to_owned()],
+        Some(Concern::Symptom(symptom)) => [String::new(), symptom.clone(), format!(" in {runs}.")],
+        _ => [format!("{}: ", answer.subject), answer.sentences[0].clone(), ".".to_owned()],
     }
 }
 
@@ -195,11 +187,13 @@ fn time_parts(
     plan_facts: &PlanFacts,
 ) -> [String; 2] {
     let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
-    let unfinished = (never > 0).then(|| of_runs(never, &basis.runs));
-    if let Some(parts) = discovery::finding(metric, &basis.words, unfinished) {
+    if let Some(parts) = discovery::finding(metric, &basis.words) {
         return parts;
     }
-    let is_mixed = has_mixed_run(report, basis);
+    let is_mixed = report.runs.iter().any(|run| {
+        let samples = || run.metrics.get(basis.metric).into_iter().flat_map(RunMetric::samples);
+        samples().any(|sample| sample.is_none()) && samples().any(|sample| sample.is_some())
+    });
     let subject = match metric {
         _ if is_mixed => format!("At least one {noun}"),
         _ if metric == &metrics::HEAL => {
@@ -212,9 +206,8 @@ fn time_parts(
         _ => format!("A {noun}"),
     };
     let (success, failure) = match metric {
-        _ if metric == &metrics::HEAL && is_mixed => ("heals", "never heals"),
-        _ if metric == &metrics::HEAL => ("recovers", "stays split"),
-        _ if metric == &metrics::CONVERGENCE => ("converges", "never converges"),
+        _ if metric == &metrics::HEAL => ("recovers", UNFINISHED),
+        _ if metric == &metrics::CONVERGENCE => ("converges", UNFINISHED),
         _ if metric == &metrics::DETECTION_FIRST => ("is detected", "goes undetected"),
         _ if metric == &metrics::DETECTION_ALL => {
             ("is detected by all nodes", "goes undetected by some nodes")
@@ -223,12 +216,8 @@ fn time_parts(
         _ if [&metrics::DIRECT_T100, &metrics::ENDPOINTS_SYNC_TIME].contains(&metric) => {
             ("arrives", "never arrives")
         }
-        _ if metric == &metrics::WRITES_OUTAGE && never == 0 => {
-            return ["Writes are unavailable ".to_owned(), format!("for {}", basis.words)];
-        }
         _ if metric == &metrics::WRITES_OUTAGE => {
-            let finding = format!("never recover in {}", of_runs(never, &basis.runs));
-            return ["Writes ".to_owned(), finding];
+            return ["Writes are unavailable ".to_owned(), format!("for {}", basis.words)];
         }
         _ if answer.times.as_ref().is_some_and(|times| times.is_spread) => {
             ("reaches all nodes", "fails to reach all nodes")
@@ -238,7 +227,7 @@ fn time_parts(
     match (never, basis.words.as_str()) {
         (0, "0s") => [format!("{subject} {success} "), "immediately".to_owned()],
         (0, time) => [format!("{subject} {success} "), format!("in {time}")],
-        _ => [format!("{subject} "), format!("{failure} in {}", of_runs(never, &basis.runs))],
+        _ => [format!("{subject} "), format!("{failure} in {}", of_runs(never, basis.runs.len()))],
     }
 }
 
@@ -268,6 +257,10 @@ fn uncertainty(report: &Report, metric: &'static Metric, basis: &MetricByRun) ->
             }
             _ => "Run more seeds to get a confidence interval.".to_owned(),
         },
+        Some(Summary::Counter(_)) if metric.is_problem() => {
+            let ends = share_interval(report.view(metric).runs_with_events(), all as u64);
+            between("", ends.map(|share| format!("{:.0}", share * 100.0)), "% of runs")
+        }
         Some(Summary::Counter(counter)) => {
             let view = report.view(metric);
             let rate = " per node-hour";
@@ -320,30 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn the_headline_reports_a_lasting_split_only_if_no_later_partition_heals() {
-        let sample = |value| Sample {
-            metric: &metrics::HEAL,
-            occurrence: "partition-1".into(),
-            subject: String::new(),
-            observer: String::new(),
-            time: 0,
-            value,
-        };
-        for (heals, wanted) in [
-            ([None, Some(1_000_000_000)], "At least one partition never heals in this run."),
-            ([None, None], "After a partition, the cluster stays split in this run."),
-        ] {
-            let samples = heals.map(sample).to_vec();
-            let outcome =
-                Outcome { seed: 1, exposure: 1_000_000_000, samples, ..Outcome::default() };
-            let report = Report::new(ScenarioInfo::default(), vec![outcome], &[]);
-            let Headline { before, finding, after, .. } = choose(&report, &PlanFacts::default());
-            assert_eq!(before + &finding + &after, wanted);
-        }
-    }
-
-    #[test]
-    fn a_headline_about_one_problem_is_singular() {
+    fn a_headline_about_one_symptom_is_singular() {
         let counters = vec![Counter { metric: &metrics::LEFT_AS_FAILED, count: 1 }];
         let outcome =
             Outcome { seed: 1, exposure: 3_600_000_000_000, counters, ..Outcome::default() };

@@ -1,5 +1,5 @@
-//! The main results of a report: failure detection, dissemination and convergence times, false
-//! positives and other problems, and bandwidth.
+//! The main results of a report: its problems, and measurements such as failure detection,
+//! dissemination and convergence times, and bandwidth.
 //!
 //! Each [`Answer`] is one row of the terminal summary, one card of the HTML report and one list item
 //! in Markdown.
@@ -11,6 +11,7 @@ mod discovery;
 pub(crate) mod document;
 pub mod headline;
 pub mod next_steps;
+pub(crate) mod problems;
 mod real_agents;
 mod servers;
 mod times;
@@ -26,7 +27,7 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    report::{CounterSummary, Expectations, GaugeSummary, Report, Summary},
+    report::{CounterSummary, Expectations, GaugeSummary, ProblemKind, Report, Summary},
     terminal::Tone,
     units::{brief, from_name, number, plural},
 };
@@ -65,7 +66,7 @@ pub struct Answer<'a> {
     /// The metric that the result is based on, if there is one.
     #[serde(skip)]
     pub metric: Option<&'static Metric>,
-    /// Whether the result is good, bad or neutral. The verdict lists every bad result.
+    /// Whether the result is good, bad or neutral. Only problems and warnings are bad.
     pub tone: Tone,
     /// The result, followed by details that the terminal shows only with `--full`. The sentences
     /// have no initial capital and no final period.
@@ -73,24 +74,36 @@ pub struct Answer<'a> {
     /// The samples, if the result is a time. The terminal shows them instead of the first sentence.
     #[serde(skip)]
     pub times: Option<Times>,
-    /// The individual cases, if the result is a problem count.
+    /// The individual cases, if the result counts incidents.
     #[serde(skip)]
     pub trouble: Option<TroubleCases<'a>>,
-    /// The problem as the verdict lists it, such as `4 missed updates`.
+    /// What went wrong, if anything did. A summary never hides such a result.
     #[serde(skip)]
-    pub problem: Option<String>,
+    pub concern: Option<Concern<'a>>,
 }
 
-impl Answer<'_> {
+/// The ways in which a result can call for attention.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Concern<'a> {
+    /// An item of the [list of problems](Report::problems).
+    Problem(ProblemKind<'a>),
+    /// A sign that the scenario did not run as written, such as `1 skipped timeline event`. The
+    /// verdict lists it.
+    Warning(String),
+    /// A symptom that occurred, such as `4 missed updates`. It does not affect the verdict.
+    Symptom(String),
+}
+
+impl<'a> Answer<'a> {
     /// Returns a neutral result with one sentence.
     fn new(subject: &'static str, metric: Option<&'static Metric>, sentence: String) -> Self {
         Self { subject, metric, sentences: vec![sentence], ..Self::default() }
     }
 
-    /// Returns the result of a problem metric. It is a problem unless `count` is 0.
+    /// Returns the result of a counter that went wrong `count` times.
     fn counted(metric: &'static Metric, count: u64, sentence: String) -> Self {
-        let problem = metric.wording();
-        Self::new(problem.label, Some(metric), sentence).with_problem(count, problem.noun)
+        let wording = metric.wording();
+        Self::new(wording.label, Some(metric), sentence).with_symptom(count, wording.noun)
     }
 
     /// Returns whether the result is based on a metric.
@@ -98,17 +111,27 @@ impl Answer<'_> {
         self.metric == Some(metric)
     }
 
-    /// Marks the result as a problem that occurred `count` times, unless `count` is 0. `noun` is
-    /// singular.
-    fn with_problem(self, count: u64, noun: &str) -> Self {
-        if count == 0 {
-            return self;
+    /// Returns the problem that the result describes, if it is one.
+    pub fn problem(&self) -> Option<&ProblemKind<'a>> {
+        match &self.concern {
+            Some(Concern::Problem(kind)) => Some(kind),
+            _ => None,
         }
-        Self { tone: Tone::Bad, problem: Some(plural(number(count), noun)), ..self }
+    }
+
+    /// Marks the result as a symptom that occurred `count` times, unless `count` is 0. `noun` is
+    /// singular.
+    fn with_symptom(self, count: u64, noun: &str) -> Self {
+        Self { concern: (count > 0).then(|| Concern::Symptom(plural(number(count), noun))), ..self }
+    }
+
+    /// Marks the result as a sign that the scenario did not run as written.
+    fn with_warning(self, warning: String) -> Self {
+        Self { tone: Tone::Bad, concern: Some(Concern::Warning(warning)), ..self }
     }
 }
 
-/// The individual cases behind a problem count.
+/// The individual cases behind a count of incidents.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TroubleCases<'a> {
     /// The singular name of the problem, such as `missed update`.
@@ -119,10 +142,9 @@ pub struct TroubleCases<'a> {
     pub unlisted: u64,
 }
 
-/// Returns all results of a report in display order.
+/// Returns all results of a report in display order, which starts with the problems.
 pub fn all(report: &Report) -> Vec<Answer<'_>> {
-    let mut answers = vec![troubles::merge(report)];
-    answers.extend(real_agents::all(report));
+    let mut answers = real_agents::all(report);
     answers.extend(discovery::all(report));
     answers.extend(servers::all(report));
     answers.extend(times::detection(report));
@@ -139,14 +161,14 @@ pub fn all(report: &Report) -> Vec<Answer<'_>> {
     ]);
     answers.extend(apps::all(report));
     answers.push(times::convergence(report));
-    let problems = troubles::all(report, &answers);
-    answers.extend(problems);
+    let counters = troubles::all(report, &answers);
+    answers.extend(counters);
     answers.extend(undecided(report));
     answers.push(bandwidth(report));
     answers.retain(|answer| !answer.sentences.is_empty());
-    let mut bad = answers.iter().filter(|answer| answer.tone == Tone::Bad);
-    assert!(bad.all(|a| a.metric.is_none_or(Metric::is_guarded)), "a problem lacks its role");
-    answers
+    let mut all = problems::all(report, &mut answers);
+    all.append(&mut answers);
+    all
 }
 
 /// Capitalizes `text` and adds a final period.
@@ -189,18 +211,14 @@ fn undecided(report: &Report) -> [Answer<'_>; 2] {
     })
 }
 
-/// Reports whether key operations succeeded.
+/// Reports key operations that all succeeded. A failed one is in the list of problems.
 fn key_operations(report: &Report) -> Answer<'_> {
-    let Some(failed) = counter(report, &metrics::KEYS_FAILED).map(|c| c.count) else {
+    let all = performed(report, "rotate-key");
+    if all == 0 || counter(report, &metrics::KEYS_FAILED).is_none_or(|failed| failed.count > 0) {
         return Answer::default();
-    };
-    let text = match (performed(report, "rotate-key").max(failed), failed) {
-        (0, _) => return Answer::default(),
-        (all, 0) => format!("{0} of {0} succeeded on all nodes", number(all)),
-        (all, _) => format!("{} of {} failed on at least one node", number(failed), number(all)),
-    };
-    let answer = Answer::counted(&metrics::KEYS_FAILED, failed, text);
-    if failed == 0 { Answer { tone: Tone::Good, ..answer } } else { answer }
+    }
+    let text = format!("{0} of {0} succeeded on all nodes", number(all));
+    Answer { tone: Tone::Good, ..Answer::new("Key operations", Some(&metrics::KEYS_FAILED), text) }
 }
 
 /// Reports nodes that could not get the name or address that a `join` event asked for.
@@ -213,10 +231,10 @@ fn refused_joins(report: &Report) -> Answer<'_> {
         "{} (`address_of` needs an unused address; it and `name_of` need a stopped node to start)",
         number(count)
     );
-    Answer::new("Refused joins", None, text).with_problem(count, "refused join")
+    Answer::new("Refused joins", None, text).with_warning(plural(number(count), "refused join"))
 }
 
-/// Reports attempts of `retry_join` that reached no node. Only giving up is a problem.
+/// Reports attempts of `retry_join` that reached no node. Only giving up is a symptom.
 fn failed_joins(report: &Report) -> Answer<'_> {
     let [failed, abandoned] =
         [&metrics::JOINS_FAILED, &metrics::JOINS_ABANDONED].map(|metric| count(report, metric));
@@ -255,7 +273,8 @@ fn unperformed_entries(report: &Report) -> Answer<'_> {
         None => "the run ended first, or the preceding event did not reach all nodes",
     };
     let text = format!("{names} ({why})");
-    Answer::new("Skipped events", None, text).with_problem(count, "skipped timeline event")
+    Answer::new("Skipped events", None, text)
+        .with_warning(plural(number(count), "skipped timeline event"))
 }
 
 /// Reports traffic and broadcast queue depth.

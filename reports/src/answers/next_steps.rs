@@ -1,15 +1,9 @@
 //! Suggested next steps: labeled commands that can be pasted into a shell.
 
-use wavetank_sim_core::{
-    metrics,
-    outcome::{MetricKind, Unit},
-};
+use wavetank_sim_core::outcome::Unit;
 
 use super::{Answer, blame, blame::RunLocation};
-use crate::{
-    document::Block,
-    report::{Report, Run, Statistic},
-};
+use crate::{document::Block, report::Report};
 
 /// A suggested command and its purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +51,7 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
         steps.push(step(why, "explain", place.options()));
     }
     if report.thresholds.is_empty() {
-        let mut options = vec!["--require".to_owned(), suggested_threshold(answers)];
+        let mut options = vec!["--require".to_owned(), "problems: count == 0".to_owned()];
         let ran = report.runs.first().map(|first| (first.seed, report.runs.len() as u64));
         let seeds = ran.filter(|ran| *ran != (1, 1)).and_then(|(first, n)| seeds_option(first, n));
         options.extend(seeds.into_iter().flat_map(|seeds| ["--seeds".to_owned(), seeds]));
@@ -70,14 +64,6 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
         ));
     }
     steps
-}
-
-/// Suggests a first threshold: on a problem that occurred, or otherwise on false positives.
-fn suggested_threshold(answers: &[Answer<'_>]) -> String {
-    let seen = answers.iter().filter(|a| a.problem.is_some()).find_map(|a| a.metric);
-    let metric = seen.unwrap_or(&metrics::FALSE_POSITIVES);
-    let limit = if metric.kind == MetricKind::Trend { "max < 1m" } else { "count == 0" };
-    format!("{}: {limit}", metric.name)
 }
 
 impl RunLocation {
@@ -95,24 +81,21 @@ impl RunLocation {
     }
 }
 
-/// Returns the location to investigate: that of a failed threshold, or else of the first problem. If
-/// the problem names no node, only its run is known.
+/// Returns the location to investigate: the run with the worst problem, or else the cause of a failed
+/// threshold.
 fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation> {
+    let in_run = |seed| RunLocation { seed, ..RunLocation::default() };
+    if let Some(worst) = answers.iter().find_map(Answer::problem) {
+        return Some(in_run(worst.seed));
+    }
     let failed = || report.thresholds.iter().filter(|t| !t.passed);
     let family = |metric: &str| metric.split('.').next().map(str::to_owned);
     let is_related = |metric: &str| failed().any(|t| family(&t.metric) == family(metric));
     let place = |answer: &Answer<'_>| Some(answer.trouble.as_ref()?.cases.first()?.location());
-    let in_run = |seed| RunLocation { seed, ..RunLocation::default() };
     let failed_run = || {
         let mut runs =
             failed().filter(|t| t.unit() != Unit::BytesPerSecond).flat_map(|t| &t.by_seed);
         runs.find(|run| !run.passed).map(|run| in_run(run.seed))
-    };
-    let troubled_run = |answer: &Answer<'_>| {
-        let metric = answer.metric.filter(|_| answer.problem.is_some())?;
-        let statistic = Statistic::default_for(metric);
-        let has_it = |run: &&Run| statistic.value_in_run(run).is_some_and(|value| value > 0.0);
-        report.runs.iter().find(has_it).map(|run| in_run(run.seed))
     };
     failed()
         .find_map(|verdict| blame::find(report, verdict).location)
@@ -123,8 +106,6 @@ fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation
                 .find_map(place)
         })
         .or_else(failed_run)
-        .or_else(|| answers.iter().find_map(place))
-        .or_else(|| answers.iter().find_map(troubled_run))
 }
 
 /// Returns a `--seeds` value that is likely to settle the verdict. If any threshold fails, passing

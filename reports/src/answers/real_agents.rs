@@ -15,11 +15,11 @@ use crate::{
     document::{Block, Cell, Document, Table, Visibility},
     report::Report,
     terminal::Tone,
-    units::{brief, human, plural, time},
+    units::{brief, human, time},
 };
 
 pub(super) const AGENTS: &str = "Real agents";
-pub(super) const SUSPICIONS: &str = metrics::REAL_DEATHS.wording().label;
+pub(super) const SUSPICIONS: &str = "Agent suspicions";
 pub(super) const BANDWIDTH: &str = "Agent bandwidth";
 pub(super) const LAG: &str = metrics::REAL_LAG.wording().label;
 pub(super) const REFUTATION: Timing =
@@ -49,8 +49,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let names: Vec<String> = agents(report).map(describe).collect();
     if names.is_empty() {
         let answer = Answer::new(AGENTS, None, "none joined".to_owned());
-        let problem = Some("no real agent joined".to_owned());
-        return vec![Answer { tone: Tone::Bad, problem, ..answer }, lag(report)];
+        return vec![answer.with_warning("no real agent joined".to_owned()), lag(report)];
     }
     let [sent, received] = [&metrics::REAL_BANDWIDTH_SENT, &metrics::REAL_BANDWIDTH_RECEIVED]
         .map(|metric| brief(gauge(report, metric).map_or(0.0, |g| g.mean), Unit::BytesPerSecond));
@@ -76,13 +75,9 @@ fn suspicions(report: &Report) -> Answer<'_> {
             ..Answer::new(SUSPICIONS, Some(&metrics::REAL_SUSPICIONS), number(0))
         };
     };
-    let (all, deaths) =
-        (count(report, &metrics::REAL_SUSPICIONS), count(report, &metrics::REAL_DEATHS));
-    let mut text = format!("{} (first: {name} at {})", number(all), time(at));
-    if deaths > 0 {
-        text += &format!(", declared dead {}", plural(number(deaths), "time"));
-    }
-    Answer::counted(&metrics::REAL_DEATHS, deaths, text)
+    let all = number(count(report, &metrics::REAL_SUSPICIONS));
+    let text = format!("{all} (first: {name} at {})", time(at));
+    Answer::new(SUSPICIONS, Some(&metrics::REAL_SUSPICIONS), text)
 }
 
 fn lag(report: &Report) -> Answer<'_> {
@@ -97,8 +92,7 @@ fn lag(report: &Report) -> Answer<'_> {
     }
     let metrics::Wording { noun, meaning, .. } = metrics::REAL_LAG.wording();
     let text = format!("up to {max} behind the clock, so {meaning}");
-    let problem = Some(noun.to_owned());
-    Answer { tone: Tone::Bad, problem, ..Answer::new(LAG, Some(&metrics::REAL_LAG), text) }
+    Answer::new(LAG, Some(&metrics::REAL_LAG), text).with_warning(noun.to_owned())
 }
 
 /// Adds tables of the real agents and of their suspicions.

@@ -8,7 +8,6 @@ use wavetank_sim_core::{
 use super::{
     Answer, count, gauge, number,
     times::{Timing, samples},
-    troubles,
 };
 use crate::{
     report::{P99, Report},
@@ -77,8 +76,5 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
         (snapshots > 0)
             .then(|| Answer::new("Snapshots restored", Some(&metrics::RAFT_SNAPSHOTS), text)),
     );
-    let problems =
-        [&metrics::WAN_FALSE_POSITIVES, &metrics::RAFT_VIOLATIONS, &metrics::CLIENTS_DOWN];
-    answers.extend(problems.map(|metric| troubles::answer(report, metric)));
     answers
 }

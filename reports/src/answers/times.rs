@@ -8,10 +8,10 @@ use std::{
 
 use wavetank_sim_core::{
     expectation::Tally,
-    metrics::{self, Metric, Topic},
+    metrics::{self, Component, Metric, Topic},
 };
 
-use super::{Answer, Tone, count, number};
+use super::{Answer, Concern, count, number};
 use crate::{
     report::{LocatedSample, MEDIAN, P99, Report, Run, RunMetric, ScenarioInfo},
     stats::percentile::Samples,
@@ -37,10 +37,12 @@ impl Times {
     /// The headings of the columns that `cells` returns.
     pub const COLUMNS: [&'static str; 3] = ["median", "p99", "max"];
 
-    /// Returns the formatted median, p99 and maximum. An infinite value is `never`.
+    /// Returns the formatted median, p99 and maximum. An infinite value is `never`, or `n/a` if
+    /// the run ended too soon to tell.
     pub fn cells(&self) -> [String; 3] {
+        let infinite = if self.ended_too_soon { "n/a" } else { "never" };
         [self.samples.percentile(MEDIAN), self.samples.percentile(P99), self.samples.max()]
-            .map(|value| value.map_or_else(|| "never".to_owned(), time))
+            .map(|value| value.map_or_else(|| infinite.to_owned(), time))
     }
 }
 
@@ -51,7 +53,7 @@ pub(super) struct Timing {
     pub metric: &'static Metric,
     /// The singular name of the thing that is timed.
     pub noun: &'static str,
-    /// The singular name of a missing sample, for the verdict.
+    /// The singular name of a missing sample.
     pub failure: &'static str,
     /// The phrase that follows a time, such as `to reach all nodes`.
     pub note: &'static str,
@@ -62,7 +64,7 @@ pub(super) struct Timing {
 }
 
 impl Timing {
-    /// Returns the wording for a problem metric.
+    /// Returns the wording for a symptom.
     pub const fn new(metric: &'static Metric, noun: &'static str, note: &'static str) -> Self {
         let metrics::Wording { label: subject, noun: failure, meaning: never, .. } =
             metric.wording();
@@ -98,9 +100,9 @@ impl Timing {
             text += &format!(" (p99 {p99}, max {max})");
         }
         if missing > 0 {
-            let never = format!("{never}{}", if ended_too_soon { ENDED_TOO_SOON } else { "" });
+            let never = if ended_too_soon { UNFINISHED } else { never };
             times.note = match count {
-                1 => never,
+                1 => never.to_owned(),
                 _ => format!("{} of {} {never}", number(missing), number(count)),
             };
             text = match times.samples.percentile(MEDIAN) {
@@ -109,7 +111,7 @@ impl Timing {
             };
         }
         let answer = Answer { times: Some(times), ..Answer::new(subject, Some(metric), text) };
-        let mut answer = answer.with_problem(missing, failure);
+        let mut answer = answer.with_symptom(missing, failure);
         if count != report.runs.len() as u64 {
             answer.sentences.push(format!("based on {}", plural(number(count), "sample")));
         }
@@ -129,8 +131,8 @@ impl Answer<'_> {
 
 const TO_REACH_HALF: &str = "to reach half of the nodes";
 
-/// The suffix for events that came too close to the end of the run.
-pub(super) const ENDED_TOO_SOON: &str = " (the run ended too soon)";
+/// The phrase for samples that were not yet due at the end of the run.
+pub(super) const UNFINISHED: &str = "unfinished when the run ended";
 
 const fn change(subject: &'static str, noun: &'static str, failure: &'static str) -> Timing {
     Timing { subject, failure, ..Timing::spread(&metrics::DISSEMINATION_T100, noun) }
@@ -164,20 +166,17 @@ pub(super) fn detection(report: &Report) -> [Answer<'_>; 2] {
     [first.answer(report).with_time(&suspect, "until the first suspicion"), all.answer(report)]
 }
 
-/// Returns whether the end of the run explains all missing samples: their expectations are pending,
-/// or their partitions ended so late that a suspicion could have outlasted the run.
+/// Returns whether the end of the run explains all missing samples. A message must still be pending.
+/// A state, such as a wrong member list, is stuck only if its run ends with a problem.
 fn came_too_late(report: &Report, metric: &'static Metric) -> bool {
-    let view = report.view(metric);
-    if metric != &metrics::HEAL {
+    let is_state = metric.families.is_empty()
+        || matches!(metric.component, Component::Servers | Component::Dns | Component::Locks);
+    if !is_state {
         let is_only_pending = |t: &Tally| t.pending > 0 && t.missed + t.superseded == 0;
-        return view.expectations().0.iter().any(|(_, tally)| is_only_pending(tally));
+        return report.view(metric).expectations().0.iter().any(|(_, t)| is_only_pending(t));
     }
-    let Some(longest) = report.scenario.longest_suspicion_ns else { return false };
-    let samples = view.samples().into_iter();
-    samples.filter(|sample| sample.value.is_none()).all(|LocatedSample { seed, origin, .. }| {
-        let run = report.runs.iter().find(|run| run.seed == seed);
-        run.is_some_and(|run| run.simulated_ns < origin.time_ns + longest)
-    })
+    let mut runs = report.runs.iter().filter(|run| run.worst_value(metric) == Some(f64::INFINITY));
+    runs.all(|run| run.problems.iter().all(|problem| problem.until.is_some()))
 }
 
 /// Returns the wording for each kind of change. The last item covers all other kinds.
@@ -280,8 +279,8 @@ pub(super) fn most_nodes(report: &Report) -> Answer<'_> {
         never: "never reached 99% of the nodes",
         ..change("Dissemination (99%)", "change", "")
     };
-    // The rows for each kind of change already report missing samples as problems.
-    Answer { tone: Tone::Plain, problem: None, ..timing.answer(report) }
+    // The rows for each kind of change already report missing samples as symptoms.
+    Answer { concern: None, ..timing.answer(report) }
 }
 
 /// Returns the time that the cluster takes to heal after a partition ends.
@@ -293,10 +292,17 @@ pub(super) fn partition(report: &Report) -> Answer<'_> {
     let located = report.view(&metrics::HEAL).samples();
     let by_settings =
         located.iter().filter(|s| action_of(report, &s.origin.occurrence) == "set-config").count();
-    if answer.problem.is_none() && by_settings > 0 {
-        let partitions = plural(number(by_settings as u64), "partition");
-        answer.problem = Some(format!("{partitions} caused by a config change"));
-        answer.tone = Tone::Bad;
+    if answer.concern.is_none()
+        && by_settings > 0
+        && let Some(times) = &mut answer.times
+    {
+        let caused = format!(
+            "{} caused by a config change",
+            plural(number(by_settings as u64), "partition")
+        );
+        answer.sentences[0] += &format!("; {caused}");
+        times.note.clone_from(&caused);
+        answer.concern = Some(Concern::Symptom(caused));
     }
     answer
 }

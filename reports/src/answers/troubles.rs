@@ -1,4 +1,4 @@
-//! Results that count problems, each with its individual cases.
+//! Results that count problems and symptoms, each with its individual cases.
 
 use wavetank_sim_core::{
     metrics::{self, Cases, METRICS, Metric},
@@ -21,7 +21,7 @@ pub(super) fn case_metric(metric: &'static Metric) -> &'static Metric {
     if is_shared { &metrics::FALSE_POSITIVES } else { metric }
 }
 
-/// Returns the false-positive count and rate, and one result for each problem counter that is not
+/// Returns the false-positive count and rate, and one result for each guarded counter that is not
 /// zero and has no row in `earlier`.
 pub(super) fn all<'a>(report: &'a Report, earlier: &[Answer<'_>]) -> Vec<Answer<'a>> {
     let mut answers = vec![false_positives(report), false_positive_rate(report)];
@@ -40,7 +40,7 @@ pub(super) fn all<'a>(report: &'a Report, earlier: &[Answer<'_>]) -> Vec<Answer<
     answers
 }
 
-/// Returns the result for a problem counter, which is empty if the problem never occurred.
+/// Returns the result for a guarded counter, which is empty if it never went wrong.
 pub(super) fn answer<'a>(report: &'a Report, metric: &'static Metric) -> Answer<'a> {
     let count = report.occurrences(metric);
     if count == 0 {
@@ -64,7 +64,7 @@ pub(super) fn answer<'a>(report: &'a Report, metric: &'static Metric) -> Answer<
     with_cases(report, metric, text)
 }
 
-/// Returns the result for a problem counter with its cases. The result is good if the counter is 0.
+/// Returns the result for a guarded counter with its cases. The result is good if the counter is 0.
 fn with_cases<'a>(report: &'a Report, metric: &'static Metric, text: String) -> Answer<'a> {
     let (count, problem) = (count(report, metric), metric.wording());
     let answer = Answer::counted(metric, count, text);
@@ -86,8 +86,7 @@ fn with_cases<'a>(report: &'a Report, metric: &'static Metric, text: String) -> 
 fn false_positives(report: &Report) -> Answer<'_> {
     let Some(c) = counter(report, &metrics::FALSE_POSITIVES) else { return Answer::default() };
     let exposure = plural(brief(c.exposure_node_hours, Unit::Count), "node-hour");
-    let text =
-        format!("{} in {exposure}{}", number(c.count), false_positive_scope(report, c.count));
+    let text = format!("{} in {exposure}{}", number(c.count), false_positive_scope(report));
     let mut answer = with_cases(report, &metrics::FALSE_POSITIVES, text);
     answer.sentences.extend(impaired(report));
     let refuted = count(report, &metrics::REFUTATIONS);
@@ -117,20 +116,11 @@ fn false_positive_rate(report: &Report) -> Answer<'_> {
     answer(format!("{} per node-hour{interval}", rate(c.rate_per_node_hour)))
 }
 
-/// Reports a merge of separate clusters, which causes most other problems of its run.
-pub(super) fn merge(report: &Report) -> Answer<'_> {
-    let answer = answer(report, &metrics::FOREIGN_MEMBERS);
-    let problem = answer.problem.as_ref().map(|_| "separate clusters merged".to_owned());
-    Answer { problem, ..answer }
-}
-
 /// Returns a remark on what the false-positive count covers. A partitioned node is
 /// indistinguishable from a dead one, so marking it dead does not count.
-fn false_positive_scope(report: &Report, false_positives: u64) -> &'static str {
+fn false_positive_scope(report: &Report) -> &'static str {
     if count(report, &metrics::PARTITION_DEATHS) > 0 {
         " (excludes partitioned nodes)"
-    } else if false_positives > 0 {
-        " (a running node was declared dead)"
     } else if count(report, &metrics::POST_PARTITION_FALSE_POSITIVES) > 0 {
         " (excludes post-partition cases)"
     } else {

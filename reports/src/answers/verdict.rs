@@ -1,9 +1,9 @@
 //! The overall verdict: the last line of the terminal summary and the first line of other formats.
 
-use super::{Answer, Tone, capitalized};
+use super::{Answer, Concern, Tone, capitalized};
 use crate::{
     report::{NO_DATA, Report, ThresholdVerdict},
-    units::{plural, uncapitalized},
+    units::plural,
 };
 
 /// The maximum number of failed metrics that the verdict names.
@@ -19,7 +19,9 @@ pub struct Verdict {
     pub outcome: String,
     /// The reason for a failure: the failed metrics, or the runs that are missing.
     pub cause: Option<String>,
-    /// One item for each bad result, unless `cause` already names its metric.
+    /// The names of the problems, worst first.
+    pub problems: Vec<String>,
+    /// The signs that the scenario did not run as written.
     pub warnings: Vec<String>,
 }
 
@@ -47,26 +49,26 @@ impl Verdict {
         } else {
             (Tone::Good, format!("{all} of {thresholds} met"), None)
         };
-        let warnings = answers
-            .iter()
-            .filter(|a| {
-                a.tone == Tone::Bad
-                    && !failed.iter().any(|t| a.metric.is_some_and(|m| m.name == t.metric))
-            })
-            .map(|a| a.problem.clone().unwrap_or_else(|| uncapitalized(a.subject)));
-        Self { tone, outcome, cause, warnings: warnings.collect() }
+        let problems = answers.iter().filter_map(|answer| Some(answer.problem()?.name())).collect();
+        let warnings = answers.iter().filter_map(|answer| match &answer.concern {
+            Some(Concern::Warning(warning)) => Some(warning.clone()),
+            _ => None,
+        });
+        Self { tone, outcome, cause, problems, warnings: warnings.collect() }
     }
 
     /// Returns the complete verdict.
     pub fn text(&self) -> String {
+        self.text_with(usize::MAX)
+    }
+
+    /// Returns the verdict with at most `most` problems.
+    pub(crate) fn text_with(&self, most: usize) -> String {
         let mut text = self.outcome.clone();
-        if let Some(cause) = &self.cause {
-            text += &format!(": {cause}");
-        }
+        text.extend(self.cause.as_ref().map(|cause| format!(": {cause}")));
+        text += &format!("; {}", name_problems(&self.problems, most));
         if !self.warnings.is_empty() {
             text += &format!("; warning: {}", self.warnings.join(", "));
-        } else if self.tone == Tone::Plain {
-            text += "; no problems found";
         }
         text
     }
@@ -78,6 +80,17 @@ impl Verdict {
             Tone::Bad => "FAIL",
             Tone::Plain => "DONE",
         }
+    }
+}
+
+/// Names the first `most` problems, or says that there are none.
+pub fn name_problems(names: &[String], most: usize) -> String {
+    let shown = &names[..names.len().min(most)];
+    let worst = if shown.len() < names.len() { "worst " } else { "" };
+    match shown {
+        [] => "no problems found".to_owned(),
+        [only] => format!("{worst}problem: {only}"),
+        _ => format!("{worst}problems: {}", shown.join(", ")),
     }
 }
 

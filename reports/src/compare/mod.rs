@@ -16,10 +16,7 @@ mod test;
 mod words;
 
 use serde::Serialize;
-use wavetank_sim_core::{
-    outcome::{MetricKind, Unit},
-    sanitize::sanitize_json,
-};
+use wavetank_sim_core::{metrics::PROBLEMS, sanitize::sanitize_json};
 
 use crate::{
     plots::Plot,
@@ -31,7 +28,7 @@ use crate::{
 };
 
 pub use sentence::changes;
-pub use statistics::{Condition, default_statistics, margin};
+pub use statistics::{Condition, default_statistics, margin, worse_problems};
 
 /// The schema identifier of the JSON output.
 pub const SCHEMA: &str = "wavetank.compare/1";
@@ -114,7 +111,10 @@ pub struct Comparison {
     /// The scorecard metrics that A measured and B did not.
     #[serde(skip)]
     lost: Vec<Statistic>,
-    /// The problems of B that have no counterpart in A, such as `3 WAN false positives`.
+    /// The problems that cannot be tested, because only one side has data.
+    #[serde(skip)]
+    one_sided: Vec<Change>,
+    /// The problems, symptoms and warnings of B that have no counterpart in A, such as `3 WAN false positives`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub new_problems: Vec<String>,
     /// Whether runs of either side are missing or ended early.
@@ -327,6 +327,7 @@ impl Comparison {
             command: options.command,
             more_seeds_command: options.more_seeds_command,
             lost,
+            one_sided: statistics::one_sided_problems(a, b),
             new_problems: statistics::new_problems(a, b),
             is_unfinished: !(a.unfinished.is_empty() && b.unfinished.is_empty()),
         };
@@ -334,10 +335,13 @@ impl Comparison {
         comparison
     }
 
-    /// Returns the rows of the summary table: the scorecard, followed by other notable metrics.
+    /// Returns the rows of the summary table: the problems that occurred, the scorecard, and other
+    /// notable metrics.
     pub fn rows(&self) -> Vec<&StatisticComparison> {
         let mut rows: Vec<_> = self.statistics.iter().filter(|row| row.shown).collect();
-        rows.sort_by_key(|row| scorecard::position(&row.spec).unwrap_or(usize::MAX));
+        rows.sort_by_key(|row| {
+            [row.problem_rank(), scorecard::position(&row.spec)].map(|i| i.unwrap_or(usize::MAX))
+        });
         rows
     }
 
@@ -372,6 +376,22 @@ impl Comparison {
 }
 
 impl StatisticComparison {
+    /// Returns the position in the list of problems, if the metric is a problem that occurred.
+    fn problem_rank(&self) -> Option<usize> {
+        let occurred = [self.a, self.b].iter().any(|value| *value != Some(0.0));
+        PROBLEMS.iter().position(|metric| *metric == self.spec.metric).filter(|_| occurred)
+    }
+
+    /// Returns whether B has a problem that A does not have. That is a regression, however rare.
+    fn is_new_problem(&self) -> bool {
+        self.spec.metric.is_problem() && self.events.is_some_and(|[a, b]| a.0 == 0 && b.0 > 0)
+    }
+
+    /// Returns whether a problem is new in B, or significantly more frequent or longer.
+    fn is_worse_problem(&self) -> bool {
+        self.is_new_problem() || self.spec.metric.is_problem() && self.verdict == Verdict::Worse
+    }
+
     /// Returns the metric's values on both sides.
     pub fn change(&self) -> Change {
         let values = [self.a, self.b].map(|value| Some(value.unwrap_or(f64::INFINITY)));
@@ -547,13 +567,11 @@ fn compare_statistic(
 
 /// Returns the event count and node-hours of each side, if the metric counts events.
 fn events(sides: &test::Sides<'_>, statistic: &Statistic) -> Option<[(u64, f64); 2]> {
-    let countable =
-        statistic.metric.kind == MetricKind::Counter && statistic.metric.unit == Unit::Count;
     let events_and_hours = |runs: &[&Run]| {
         let view = MetricView::new(runs.iter().copied(), statistic.metric);
         (view.count(), view.exposure_node_hours())
     };
-    countable.then(|| sides.runs.map(events_and_hours))
+    statistic.counts_events().then(|| sides.runs.map(events_and_hours))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::{
     document::{Cell, Table},
     format::RenderOptions,
     report::Statistic,
-    scorecard,
+    scorecard::{self, Change},
     terminal::{
         TextPage, Tone,
         lines::{without_controls, wrap_to},
@@ -27,6 +27,8 @@ const MIN_SEEDS: u64 = 12;
 /// The maximum number of additional seeds to suggest, as a multiple of the current count (or of
 /// [`MIN_SEEDS`], if that is larger).
 const MAX_SEEDS_FACTOR: u64 = 4;
+/// The verdict on a problem that only B has.
+const NEW: &str = "✗ new";
 
 impl Comparison {
     /// Renders a terminal summary. With `full`, all metrics are
@@ -143,6 +145,7 @@ pub(super) fn statistics(c: &Comparison) -> Vec<Statistic> {
 pub(super) fn table(c: &Comparison) -> Table {
     let row = |row: &StatisticComparison| {
         let (verdict, tone) = match row.verdict {
+            _ if row.is_new_problem() => (NEW, Tone::Bad),
             Verdict::Better => ("✓ better", Tone::Good),
             Verdict::Worse => ("✗ worse", Tone::Bad),
             Verdict::Equal => ("equal", Tone::Plain),
@@ -163,7 +166,16 @@ pub(super) fn table(c: &Comparison) -> Table {
         let [a, b] = [row.a, row.b].map(|v| Cell::from(words::value(row, v)));
         vec![scorecard::label(&row.spec).into(), a, b, change.into(), Cell::new(verdict, tone)]
     };
-    Table::new(&["", ">A", ">B", ">change", ""], c.rows().into_iter().map(row))
+    let one_sided = |change: &Change| {
+        let [a, b] = change.values.map(|value| scorecard::format(&change.statistic, value).into());
+        let verdict =
+            if change.is_new_problem { Cell::new(NEW, Tone::Bad) } else { Cell::default() };
+        vec![scorecard::label(&change.statistic).into(), a, b, Cell::default(), verdict]
+    };
+    Table::new(
+        &["", ">A", ">B", ">change", ""],
+        c.one_sided.iter().map(one_sided).chain(c.rows().into_iter().map(row)),
+    )
 }
 
 /// Returns the additional seeds needed to resolve an inconclusive metric, if that number is

@@ -68,17 +68,20 @@ impl StatisticComparison {
 
     /// Describes the difference, as in `possibly slower failure detection (9.4s → 14.1s)`.
     fn clause(&self) -> String {
-        let doubt = if self.is_undecided { "possibly " } else { "" };
+        let doubt = if self.is_undecided && !self.is_new_problem() { "possibly " } else { "" };
         format!("{doubt}{}", self.change().describe())
     }
 }
 
-/// Returns the tone and the conclusion, without a final period. It names the largest regression
-/// first, and then the largest improvement, preferring a confirmed one.
+/// Returns the tone and the conclusion, without a final period. It names the worst problem that
+/// regressed or else the largest regression, and then the largest improvement, preferring a confirmed one.
 pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     let mut rows = c.rows();
     rows.sort_by(|a, b| b.change().factor().total_cmp(&a.change().factor()));
-    let worse: Vec<_> = rows.iter().copied().filter(|row| row.is_regression()).collect();
+    let mut worse: Vec<_> = rows.iter().copied().filter(|row| row.is_regression()).collect();
+    worse.sort_by_key(|row| {
+        row.problem_rank().filter(|_| row.is_worse_problem()).unwrap_or(usize::MAX)
+    });
     let mut better: Vec<_> =
         rows.iter().copied().rev().filter(|row| row.is_improvement()).collect();
     better.sort_by_key(|row| row.is_undecided);
@@ -106,7 +109,10 @@ pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     let confirmed = |rows: &[&StatisticComparison]| rows.iter().any(|row| !row.is_undecided);
     let is_large = |row: &&StatisticComparison| !row.is_undecided && row.change().factor() >= LARGE;
     let only_worse = confirmed(&worse) && !confirmed(&better);
-    let has_failure = !c.passed || broken.is_some() || !c.new_problems.is_empty();
+    let has_failure = !c.passed
+        || broken.is_some()
+        || !c.new_problems.is_empty()
+        || worse.iter().any(|row| row.is_worse_problem());
     let tone = if has_failure || only_worse || worse.iter().any(is_large) {
         Tone::Bad
     } else if confirmed(&better) && worse.is_empty() && c.lost.is_empty() && !c.is_unfinished {

@@ -1,18 +1,19 @@
 //! Selects the metrics to compare and checks regression conditions.
 
 use wavetank_sim_core::{
-    metrics::{METRICS, Metric, MetricRole, metric, suggestion},
+    metrics::{ALL_PROBLEMS, METRICS, Metric, MetricRole, metric, suggestion},
     outcome::MetricKind,
     threshold::Aggregate,
 };
 
 use super::{
-    CompareOptions, ConditionResult, SIGNIFICANCE, StatisticComparison, Verdict, test::Sides,
+    CompareOptions, Comparison, ConditionResult, SIGNIFICANCE, StatisticComparison, Verdict,
+    test::Sides,
 };
 use crate::{
-    answers,
+    answers::{self, Concern},
     report::{self, MEDIAN, MetricView, Report, Statistic},
-    scorecard::{self, max_if_missing_is_hidden},
+    scorecard::{self, Change, max_if_missing_is_hidden},
 };
 
 /// Returns the default metrics for two reports: the scorecard with its problems, the declared
@@ -102,20 +103,49 @@ pub(super) fn requested_statistics(
     statistics
 }
 
-/// Returns the problems in the summary of B that cannot be tested, because A has no data for their
-/// metric or because they have no metric.
+/// Returns the problems, symptoms and warnings of B that cannot be tested, because A has no data for
+/// their metric or because they have no metric.
 pub(super) fn new_problems(a: &Report, b: &Report) -> Vec<String> {
     let mut found = answers::all(b);
     found.retain(|answer| {
-        answer.problem.is_some()
+        answer.concern.is_some()
             && match answer.metric {
                 Some(metric) => a.view(metric).why_no_data().is_some(),
                 None => !answers::all(a)
                     .iter()
-                    .any(|old| old.subject == answer.subject && old.problem.is_some()),
+                    .any(|old| old.subject == answer.subject && old.concern.is_some()),
             }
     });
-    found.into_iter().filter_map(|answer| answer.problem).collect()
+    let text = |concern| match concern {
+        Concern::Problem(kind) => kind.counted(),
+        Concern::Warning(text) | Concern::Symptom(text) => text,
+    };
+    found.into_iter().filter_map(|answer| answer.concern).map(text).collect()
+}
+
+/// Returns the problems of one side for which the other side has no data.
+pub(super) fn one_sided_problems(a: &Report, b: &Report) -> Vec<Change> {
+    let all = scorecard::problem_statistics(&[a, b]).into_iter().map(|s| Change::new(s, [a, b]));
+    all.filter(|change| change.values.contains(&None)).collect()
+}
+
+/// Returns the problems that are new in `b`, or significantly more frequent or longer, worst first.
+pub fn worse_problems(a: &Report, b: &Report) -> Vec<Change> {
+    let statistics = scorecard::problem_statistics(&[a, b]);
+    if statistics.is_empty() {
+        return Vec::new();
+    }
+    let options = CompareOptions { statistics: statistics.clone(), ..CompareOptions::default() };
+    let rows = Comparison::new(a, b, options).statistics;
+    let is_worse = |change: &Change| {
+        change.is_new_problem
+            || rows.iter().any(|row| row.spec == change.statistic && row.is_worse_problem())
+    };
+    statistics
+        .into_iter()
+        .map(|statistic| Change::new(statistic, [a, b]))
+        .filter(is_worse)
+        .collect()
 }
 
 /// Explains why a metric could not be compared.
@@ -177,9 +207,12 @@ impl Condition {
         margin: f64,
         ended_early: bool,
     ) -> ConditionResult {
+        // The total would hide a problem that replaces another, or that lasts longer.
+        let is_any_problem = self.metric == &ALL_PROBLEMS && self.aggregate.is_none();
         let is_meant = |row: &&StatisticComparison| {
             row.spec.metric == self.metric
                 && self.aggregate.is_none_or(|aggregate| row.spec.aggregate == aggregate)
+                || is_any_problem && row.spec.metric.is_problem()
         };
         let margin = self.margin.unwrap_or(margin);
         let rows: Vec<&StatisticComparison> = rows.iter().filter(is_meant).collect();
@@ -193,6 +226,7 @@ impl Condition {
             // A condition may have a smaller margin than the comparison, whose verdict is then
             // `None`.
             row.verdict == Verdict::Worse && beyond
+                || is_any_problem && row.is_new_problem()
                 || row.adjusted_p_value <= SIGNIFICANCE
                     && row.verdict == Verdict::None
                     && points_to_worse(row)

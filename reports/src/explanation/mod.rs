@@ -27,7 +27,7 @@ pub struct Problem {
     pub kind: &'static str,
     /// The affected node, or an instance such as `web on node-3`. May be empty.
     pub subject: String,
-    /// Some of the nodes that observed the problem.
+    /// Some of the nodes that observed the problem or were involved in it.
     pub observers: Vec<String>,
     /// The timeline occurrence that the problem belongs to, or empty.
     #[serde(rename = "event")]
@@ -36,8 +36,28 @@ pub struct Problem {
     pub from_ns: u64,
     /// When the problem ended, or `None` if it lasted until the end of the run.
     pub until_ns: Option<u64>,
-    /// Whether this is an ordinary delay, which is a problem only if a threshold says so.
+    /// Whether this is only a measurement, and not in the [list of problems](crate::Report::problems).
+    pub is_symptom: bool,
+    /// Whether this symptom is an ordinary delay, which matters only if a threshold says so.
     pub is_routine: bool,
+    /// Whether the run only counts such problems, so that the subject and the times are unknown.
+    pub is_only_counted: bool,
+    /// The details of a period in which a health check failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub check: Option<FailedCheck>,
+}
+
+/// The details of a period in which a health check failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct FailedCheck {
+    /// The immediate reason, such as `no quorum`.
+    pub reason: &'static str,
+    /// The time that the protocol's timers need to repair such a failure.
+    pub deadline_ns: u64,
+    /// The number of nodes involved. [`Problem::observers`] names some of them.
+    pub nodes: u64,
+    /// A symptom in the same period whose cause can be traced.
+    pub symptom: Option<Box<Problem>>,
 }
 
 /// One event in the chain that led to a problem.

@@ -1,9 +1,11 @@
 //! Renders explanations for the terminal.
 
+use indexmap::IndexMap;
 use wavetank_sim_core::outcome::Unit;
 
 use super::{Breakdown, Explanation, Problem, Remedies};
 use crate::{
+    answers::document::abbreviated_names,
     compare::Verdict,
     document::{Cell, Table},
     terminal::{
@@ -16,7 +18,7 @@ use crate::{
 
 /// The widest node name in a chain.
 const NAME_WIDTH: usize = 20;
-/// The maximum number of problems in a list.
+/// The number of rows in a list, which its kinds share. Every kind gets at least one.
 const LISTED: usize = 20;
 
 /// Formats the time of an event in a chain, such as `12.500s`.
@@ -28,6 +30,7 @@ impl Problem {
     /// Returns when the problem happened, such as `at 12s for 3.5s`.
     pub fn period(&self) -> String {
         match self.until_ns.map(|until| until.saturating_sub(self.from_ns)) {
+            _ if self.is_only_counted => "during the run".to_owned(),
             Some(0) => format!("at {}", time(self.from_ns)),
             Some(length) => format!("at {} for {}", time(self.from_ns), time(length)),
             None => format!("from {} until the end", time(self.from_ns)),
@@ -43,19 +46,33 @@ impl Problem {
     }
 }
 
-/// Renders the first problems as a numbered table.
+/// Renders the worst problems of each kind as a numbered table, and then the symptoms as another.
 pub fn list(problems: &[Problem], width: usize, color: bool) -> String {
-    let row = |(problem, number): (&Problem, usize)| {
-        let Problem { seed, kind, subject, .. } = problem;
-        let cells = [number.to_string(), seed.to_string(), (*kind).to_owned(), subject.clone()];
-        cells.into_iter().chain([problem.period()]).map(Cell::from).collect()
-    };
-    let rows = problems.iter().zip(1..=LISTED).map(row);
     let mut page = TextPage::new(width, color);
-    page.out = Table::new(&["#", "seed", "problem", "about", "time"], rows).text(page.width, color);
-    if problems.len() > LISTED {
-        let more = problems.len() - LISTED;
-        page.paragraph(2, style::FAINT, &format!("{more} more. `--format json` lists all."));
+    let mut omitted = problems.len();
+    for (title, is_symptom) in [("problem", false), ("symptom", true)] {
+        let mut kinds: IndexMap<&str, Vec<(usize, &Problem)>> = IndexMap::new();
+        for (number, problem) in (1..).zip(problems).filter(|(_, p)| p.is_symptom == is_symptom) {
+            kinds.entry(problem.kind).or_default().push((number, problem));
+        }
+        let is_first = page.out.is_empty();
+        let each = if is_first { (LISTED / kinds.len().max(1)).max(1) } else { 1 };
+        let mut shown: Vec<_> = kinds.values().flat_map(|all| all.iter().take(each)).collect();
+        shown.sort_by_key(|(number, _)| *number);
+        omitted -= shown.len();
+        let rows = shown.iter().map(|(number, problem)| {
+            let Problem { seed, kind, subject, .. } = problem;
+            let cells = [number.to_string(), seed.to_string(), (*kind).to_owned(), subject.clone()];
+            cells.into_iter().chain([problem.period()]).map(Cell::from).collect()
+        });
+        if !shown.is_empty() {
+            page.out += if is_first { "" } else { "\n" };
+            let table = Table::new(&["#", "seed", title, "about", "time"], rows);
+            page.out += &table.text(page.width, color);
+        }
+    }
+    if omitted > 0 {
+        page.paragraph(2, style::FAINT, &format!("{omitted} more. `--format json` lists all."));
     }
     page.out
 }
@@ -67,6 +84,19 @@ impl Explanation {
         let Self { scenario, problem, cause, chain, .. } = self;
         let title = format!("{scenario}, seed {}: {}", problem.seed, problem.describe());
         page.paragraph(0, style::NONE, &title);
+        if let Some(check) = &problem.check {
+            let nodes = Some(abbreviated_names(&problem.observers, check.nodes));
+            let facts = [
+                ("Reason", Some(check.reason.to_owned()).filter(|_| check.reason != cause.name)),
+                ("Nodes", nodes.filter(|nodes| !nodes.is_empty())),
+                ("Deadline", Some(time(check.deadline_ns))),
+                ("Traced symptom", check.symptom.as_deref().map(Problem::describe)),
+            ];
+            let facts = facts
+                .iter()
+                .filter_map(|(name, text)| Some(format!("{name}: {}.", text.as_ref()?)));
+            page.paragraph(0, style::NONE, &facts.collect::<Vec<_>>().join(" "));
+        }
         page.line("");
         page.paragraph(0, style::BOLD, &format!("Cause: {}. {}.", cause.name, cause.sentence));
         if !chain.is_empty() {

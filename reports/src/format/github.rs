@@ -47,6 +47,9 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
             );
         }
     }
+    for kind in report.problems() {
+        let _ = writeln!(out, "problem: {} ({})", kind.name(), sanitize_line(&kind.worst()));
+    }
     let (all, bad) = (report.thresholds.len(), failed.len());
     if bad > 0 {
         for step in next_steps::steps(report, &answers::all(report), options.scenario.as_deref()) {

@@ -36,8 +36,19 @@ struct ReportJson<'a> {
 #[derive(Serialize)]
 struct InShort<'a> {
     verdict: String,
+    problems: Vec<ProblemJson>,
     answers: Vec<Answer<'a>>,
     next: Vec<NextStep>,
+}
+
+/// One item of the list of problems.
+#[derive(Serialize)]
+struct ProblemJson {
+    metric: &'static str,
+    count: u64,
+    runs: u64,
+    /// The seed of the worst case.
+    seed: u64,
 }
 
 #[derive(Serialize)]
@@ -71,7 +82,14 @@ fn in_short<'a>(report: &'a Report, options: &RenderOptions) -> InShort<'a> {
         let words = next_steps::shell_words(&step.command)?;
         Some(NextStep { why: step.why, command: words.join(" ") })
     });
-    InShort { verdict: verdict::sentence(report, &answers).1, next: next.collect(), answers }
+    let problems = answers.iter().filter_map(Answer::problem).map(|kind| ProblemJson {
+        metric: kind.metric.name,
+        count: kind.count,
+        runs: kind.runs,
+        seed: kind.seed,
+    });
+    let verdict = verdict::sentence(report, &answers).1;
+    InShort { verdict, problems: problems.collect(), next: next.collect(), answers }
 }
 
 /// Serializes any value in the layout of `report.json`.

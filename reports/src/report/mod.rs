@@ -33,6 +33,7 @@ pub use evidence::{Expectations, NO_DATA};
 pub use number::Number;
 pub(crate) use number::whole;
 pub(crate) use problems::FLAPPING_INPUTS;
+pub use problems::{ProblemCase, ProblemKind};
 pub use statistic::Statistic;
 pub use view::{LocatedSample, MetricView};
 
@@ -82,9 +83,6 @@ pub struct ScenarioInfo {
     /// Short facts to show below the title, such as `nodes` → `64`.
     #[serde(default)]
     pub facts: OrderedMap<String>,
-    /// The maximum time from a failed probe until the node is declared dead, in nanoseconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub longest_suspicion_ns: Option<u64>,
 }
 
 /// A metric, pooled over the runs.
@@ -349,8 +347,12 @@ impl Run {
     }
 
     /// Returns this run's contribution to the pooled mean of a trend or gauge, as a sum and a
-    /// weight. A gauge is weighted by node-hours, or by node count if no node ran.
+    /// weight. A gauge is weighted by node-hours, or by node count if no node ran. A health check
+    /// contributes the length of its longest problem.
     pub(crate) fn part_of_mean(&self, metric: &str) -> (f64, f64) {
+        if let Some(RunMetric::Count(_)) = self.metrics.get(metric) {
+            return (self.longest_problem(metric) as f64, 1.0);
+        }
         if let Some(level) = self.levels.get(metric) {
             let exposure = self.exposure_node_hours;
             let weight = if exposure > 0.0 { exposure } else { level.nodes as f64 };

@@ -113,9 +113,8 @@ impl Statistic {
         match (self.metric.kind, self.aggregate) {
             (MetricKind::Trend, Aggregate::Percentile(p)) => percentile(p),
             (MetricKind::Trend, Aggregate::Median) => percentile(MEDIAN),
-            (MetricKind::Trend | MetricKind::Gauge, Aggregate::Mean | Aggregate::Value) => {
-                view.mean_interval()
-            }
+            (MetricKind::Trend | MetricKind::Gauge, Aggregate::Mean | Aggregate::Value)
+            | (_, Aggregate::Duration) => view.mean_interval(),
             (MetricKind::Counter, Aggregate::Rate) => view.rate_interval(),
             (MetricKind::Counter, Aggregate::Share) => view.share_interval(),
             (MetricKind::Counter, Aggregate::Count) => {
@@ -128,11 +127,13 @@ impl Statistic {
 
     /// Returns the unit of the value. Rates are in this unit per node-hour.
     pub fn unit(&self) -> Unit {
-        match (self.metric.kind, self.aggregate) {
-            (MetricKind::Trend, Aggregate::Count) => Unit::Count,
-            (_, Aggregate::Share) => Unit::Share,
-            _ => self.metric.unit,
-        }
+        self.aggregate.unit(self.metric)
+    }
+
+    /// Returns whether the value is based on a number of events.
+    pub(crate) fn counts_events(&self) -> bool {
+        (self.metric.kind, self.metric.unit) == (MetricKind::Counter, Unit::Count)
+            && self.aggregate != Aggregate::Duration
     }
 
     /// Returns whether higher values are better, as for query responses.

@@ -149,12 +149,13 @@ impl<'a> MetricView<'a> {
         self.percentile(50.0)
     }
 
-    /// Returns the mean of a trend or gauge, or `None` if it is infinite or there is no data.
+    /// Returns the mean of a trend or gauge, or `None` if it is infinite or there is no data. For a
+    /// health check, it is the mean length of each run's longest problem.
     pub fn mean(&self) -> Option<f64> {
         match self.metric.kind {
             MetricKind::Trend => self.samples.mean().map(|m| m as f64),
-            MetricKind::Counter => None,
-            MetricKind::Gauge => {
+            MetricKind::Counter if !self.metric.is_check() => None,
+            MetricKind::Counter | MetricKind::Gauge => {
                 let parts = self.parts_of_mean();
                 let weight: f64 = parts.iter().map(|part| part.1).sum();
                 (weight > 0.0).then(|| parts.iter().map(|part| part.0).sum::<f64>() / weight)

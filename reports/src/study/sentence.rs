@@ -8,7 +8,7 @@ use crate::{
     report::{NO_DATA, Report},
     scorecard::{self, Change, LARGE},
     terminal::Tone,
-    units::plural,
+    units::{plural, uncapitalized},
     vocabulary::noun,
 };
 
@@ -87,8 +87,8 @@ fn describe(summary: &StudySummary<'_>, Spread { column, points, change }: &Spre
     format!("{} varies most: {worst}, against {best}{doubt}", noun(&change.statistic))
 }
 
-/// Describes problems that can make a point look better than it is: a cluster that fell apart sends
-/// less traffic and has no false positives.
+/// Describes the worst problem, and what else can make a point look better than it is. A split
+/// cluster sends less traffic and has no false positives.
 fn warnings(summary: &StudySummary<'_>) -> Vec<String> {
     let points = &summary.study.points;
     let at = |applies: &dyn Fn(&Report) -> bool| {
@@ -101,16 +101,12 @@ fn warnings(summary: &StudySummary<'_>) -> Vec<String> {
         })
     };
     let has = |report: &Report, metric| report.view(metric).count() > 0;
-    let is_unconverged = |report: &Report| report.view(&metrics::CONVERGENCE).missing() > 0;
-    let has_deaths =
-        |r: &Report| has(r, &metrics::PARTITION_DEATHS) || has(r, &metrics::FALSE_POSITIVES);
+    let mut problems = metrics::PROBLEMS.iter();
     let mut warnings = vec![
-        at(&|r| has(r, &metrics::FOREIGN_MEMBERS))
-            .map(|at| format!("separate clusters merged {at}")),
-        at(&|r| is_unconverged(r) && has_deaths(r))
-            .map(|at| format!("the cluster fell apart {at}")),
-        at(&|r| is_unconverged(r) && !has_deaths(r))
-            .map(|at| format!("views never converged {at}")),
+        problems.find_map(|&metric| {
+            let name = uncapitalized(metric.wording().label);
+            at(&|r| has(r, metric)).map(|at| format!("worst problem: {name} {at}"))
+        }),
         at(&|r| has(r, &metrics::PARTITION_DEATHS))
             .map(|at| format!("partition deaths {at} are not counted as false positives")),
         at(&|r| r.runs.iter().any(|run| !run.unlisted.absent.is_empty()))

@@ -38,7 +38,8 @@ metrics! {
         "WAN bandwidth" "payload bytes sent per server per second in the WAN pool" }
     WAN_FALSE_POSITIVES "wan.false_positives" {
         Counter(Total) Count WanFalsePositives Lower [Count] [] None
-        Problem(Unlisted "WAN false positives" "WAN false positive" "running servers")
+        Problem(Unlisted "WAN false positives" "WAN false positive"
+            "a running server was declared dead")
         "WAN false positives" "running, reachable servers that were declared dead in the WAN pool" }
 }
 
@@ -62,7 +63,7 @@ counters! {
     violations: RAFT_VIOLATIONS "raft.violations" {
         Counter(Total) Count RaftSafety Lower [Count] [] None
         Problem(Unlisted "Raft violations" "Raft safety violation"
-            "committed writes were lost, or two leaders")
+            "committed writes were lost, or a term had two leaders")
         "Raft safety violations"
         "violations of Raft's safety properties, such as lost committed writes" }
     snapshots: RAFT_SNAPSHOTS "raft.snapshots" {
@@ -71,7 +72,8 @@ counters! {
         "snapshots that followers restored because the leader had compacted its log" }
     clients_down: CLIENTS_DOWN "clients.down" {
         Counter(Total) Count DownClients Lower [Count] [] None
-        Problem(Unlisted "Clients marked down" "down client" "running Nomad clients")
+        Problem(Unlisted "Clients marked down" "down client"
+            "a running Nomad client was marked down")
         "running clients marked down" "running Nomad clients that were marked down" }
 }
 
@@ -161,7 +163,7 @@ counters! {
         Counter(PerNodeHour) Count Activity Lower [] [] None Diagnostic
         "lock acquisitions" "acquisitions of locks" }
     lost: LOCKS_LOST "locks.lost" { Counter(Total) Count LostLocks Lower [Count] [] Some(Lock)
-        Problem(Unlisted "Locks lost" "lost lock" "by a healthy holder")
+        Problem(Unlisted "Locks lost" "lost lock" "a healthy holder lost its lock")
         "lost locks" "locks that a healthy holder lost" }
     overlaps: LOCKS_OVERLAPS "locks.overlaps" {
         Counter(Total) Count TwoHolders Lower [Count] [] Some(Lock)

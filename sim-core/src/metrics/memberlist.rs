@@ -244,7 +244,8 @@ metrics! {
         Counter(PerNodeHour) Count RealAgents Lower [] [] Some(RealAgent) Diagnostic
         "real agent suspicions" "times that a real agent was suspected" }
     REAL_DEATHS "real.deaths" { Counter(Total) Count RealAgents Lower [Count] [] Some(RealAgent)
-        Problem(Unlisted "Agent suspicions" "real agent failure" "declared dead")
+        Problem(Unlisted "Agent declared dead" "real agent failure"
+            "a real agent was declared dead")
         "real agent failures" "times that a real agent was declared dead" }
     REAL_BANDWIDTH_SENT "real.bandwidth.sent" {
         Gauge BytesPerSecond RealAgents Lower [] [] None Diagnostic

@@ -184,6 +184,11 @@ impl Metric {
         matches!(self.role, MetricRole::Problem(_))
     }
 
+    /// Returns whether the metric counts the problems of a [health check](crate::health).
+    pub fn is_check(&self) -> bool {
+        self.is_problem() && CHECKS.contains(&self)
+    }
+
     /// Returns whether the metric is a problem or a symptom.
     pub const fn is_guarded(&self) -> bool {
         matches!(self.role, MetricRole::Problem(_) | MetricRole::Symptom(_))

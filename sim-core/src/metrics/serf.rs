@@ -121,7 +121,8 @@ counters! {
         "pruned Serf messages" "Serf messages pruned because a queue exceeded its limit" }
     keys_failed: KEYS_FAILED "keys.failed" {
         Counter(Total) Count Keys Lower [Count] [] Some(KeyOperation)
-        Problem(Unlisted "Key operations" "failed key operation" "failed on at least one node")
+        Problem(Unlisted "Failed key change" "failed key operation"
+            "a key operation failed on at least one node")
         "failed key operations"
         "key operations that had not succeeded on all members by the end of the run" }
     serf_member_join: SERF_MEMBER_JOIN "serf.member.join" {

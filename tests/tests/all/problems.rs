@@ -1,11 +1,12 @@
-//! Every metric whose role is `Problem` is listed by a run, and a regression in it is reported by a
-//! comparison and a sweep.
+//! Every problem and symptom is listed by a run, and a regression in it is reported by a comparison
+//! and a sweep.
 
 use wavetank::{
     Scenario,
     compare::{CompareOptions, Comparison},
     reports::{
         Report, ScenarioInfo, answers,
+        compare::{Condition, worse_problems},
         report::RunWithCurves,
         scorecard,
         study::{Study, StudyPoint},
@@ -15,7 +16,9 @@ use wavetank::{
 use wavetank_sim_core::{
     expectation::Tally,
     metrics::{self, METRICS, Metric, Precondition},
-    outcome::{Counter, Gauge, MetricKind, Outcome, RealAgent, RealSuspicion, Sample},
+    outcome::{
+        Counter, Gauge, MetricKind, Outcome, Problem, RealAgent, RealSuspicion, Reason, Sample,
+    },
 };
 
 const SECOND: u64 = 1_000_000_000;
@@ -109,8 +112,10 @@ fn sweep(reports: [&Report; 2]) -> String {
 fn a_regression_in_any_problem_metric_is_reported() {
     for metric in problems() {
         let (good, bad) = (report(metric, State::Good), report(metric, State::Bad));
-        assert!(answers::all(&good).iter().all(|answer| answer.tone != Tone::Bad));
-        let listed = answers::all(&bad).iter().any(|a| a.is_about(metric) && a.tone == Tone::Bad);
+        assert!(answers::all(&good).iter().all(|answer| answer.concern.is_none()));
+        let problems: Vec<_> = bad.problems().iter().map(|kind| kind.metric).collect();
+        assert_eq!(problems, Vec::from_iter(metric.is_problem().then_some(metric)));
+        let listed = answers::all(&bad).iter().any(|a| a.is_about(metric) && a.concern.is_some());
         // The time with two holders has a row only after a period with two holders.
         assert!(
             listed || metric == &metrics::LOCKS_OVERLAP_TIME,
@@ -140,12 +145,70 @@ fn a_problem_is_reported_if_only_one_side_has_its_metric() {
         assert!(appeared.summary.contains("only in B: "), "{}", appeared.summary);
         assert!(appeared.summary.contains(metric.wording().noun), "{}", appeared.summary);
 
+        let text = appeared.text(&wavetank::RenderOptions::default());
+        assert_eq!(text.contains("✗ new"), metric.is_problem(), "{text}");
+
         let vanished = compare(&bad, &without);
         assert_eq!(vanished.tone, Tone::Plain, "{}", vanished.summary);
         assert!(vanished.summary.contains("no data for "), "{}", vanished.summary);
 
         let conclusion = sweep([&without, &bad]);
         assert!(conclusion.contains(&format!("{} varies most", metric.noun)), "{conclusion}");
+    }
+}
+
+/// Returns 12 runs. `periods` gives the length in seconds of each leader outage in a run.
+fn outages(periods: impl Fn(u64) -> Vec<u64>) -> Report {
+    let metric = &metrics::LEADER_CHECK;
+    let period = |seconds: u64| Problem {
+        metric: metric.name.to_owned(),
+        subject: "dc1".to_owned(),
+        reason: Reason::NoQuorum,
+        from: 0,
+        until: Some(seconds * SECOND),
+        duration: seconds * SECOND,
+        deadline: SECOND,
+        count: 0,
+        nodes: Vec::new(),
+    };
+    let run = |seed| {
+        let problems: Vec<Problem> = periods(seed).into_iter().map(period).collect();
+        let counters = vec![Counter { metric, count: problems.len() as u64 }];
+        let digest = format!("{problems:?}");
+        let mut run =
+            Outcome { seed, digest, exposure: 1, problems, counters, ..Outcome::default() };
+        run.rank_problems();
+        run
+    };
+    Report::new(ScenarioInfo::default(), (1..=12).map(run).collect(), &[])
+}
+
+#[test]
+fn a_problem_that_is_new_or_more_frequent_or_longer_is_a_regression() {
+    let (none, usual) = (outages(|_| vec![]), outages(|seed| vec![100 + seed; 10]));
+    for (a, b, wanted) in [
+        (
+            &none,
+            outages(|seed| vec![30; usize::from(seed == 5)]),
+            Some("more leader outages (0 → 1)"),
+        ),
+        (&usual, outages(|seed| vec![100 + seed; 11]), Some("more leader outages (120 → 132)")),
+        (&usual, outages(|seed| vec![104 + seed + seed % 2; 10]), Some("longer leader outages (")),
+        (&usual, outages(|seed| vec![113 - seed; 10 + usize::from(seed == 5)]), None),
+    ] {
+        let conditions = vec![Condition::parse("problems").unwrap()];
+        let found = Comparison::new(a, &b, CompareOptions { conditions, ..Default::default() });
+        assert_eq!(found.rows()[0].statistic, "problems.leader:count");
+        assert_eq!(found.passed, wanted.is_none(), "{}", found.summary);
+        let found = compare(a, &b);
+        assert_eq!(found.tone == Tone::Bad, wanted.is_some(), "{}", found.summary);
+        assert!(
+            wanted.is_none_or(|text| found.summary.contains(&format!(": {text}"))),
+            "{}",
+            found.summary
+        );
+        assert_eq!(worse_problems(a, &b).len(), usize::from(wanted.is_some()), "{}", found.summary);
+        assert!(sweep([a, &b]).contains("worst problem: no working leader at k b"));
     }
 }
 
@@ -156,36 +219,6 @@ fn problems_that_never_occurred_get_no_rows_of_their_own() {
         let statistic = row.change().statistic;
         assert!(row.a != Some(0.0) || scorecard::position(&statistic).is_some(), "{statistic}");
     }
-}
-
-#[test]
-fn a_slow_wan_link_is_a_regression() {
-    let run = |latency: &str| {
-        let text = format!(
-            "version: 1
-name: wan
-seeds: 8
-duration: 5m
-cluster:
-  preset: consul-lan
-  coordinates: false
-  groups:
-    - {{name: east, nodes: 5, labels: {{datacenter: dc1}}}}
-    - {{name: west, nodes: 5, labels: {{datacenter: dc2}}}}
-  consul: {{servers: [east, west]}}
-timeline:
-  - {{at: 10s, delay: {{from: {{datacenter: dc1}}, to: {{datacenter: dc2}}, latency: {latency}}}}}
-"
-        );
-        Scenario::parse(&text).unwrap().run().unwrap()
-    };
-    let comparison = compare(&run("40ms"), &run("60s"));
-    assert_eq!(comparison.tone, Tone::Bad, "{}", comparison.summary);
-    assert!(
-        comparison.summary.contains(": more WAN false positives (0 → "),
-        "{}",
-        comparison.summary
-    );
 }
 
 /// Compares two variants of a scenario as `wavetank compare` does, from runs without details.

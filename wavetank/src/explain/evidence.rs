@@ -63,7 +63,7 @@ impl Blame {
 
     /// Returns the result for a problem without evidence.
     pub fn unknown() -> Self {
-        Self::new(UNCLEAR, "No recorded fault or setting explains this problem")
+        Self::new(UNCLEAR, "No recorded fault or setting explains this")
     }
 
     /// Makes the event of a `script` line responsible, and adds the line to the chain.

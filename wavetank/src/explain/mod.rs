@@ -1,6 +1,6 @@
 //! Finds the cause of a problem by replaying its run. See `docs/explain.md`.
 //!
-//! [`problems`] lists the problems in a report, worst first. [`explain`] replays one run and records
+//! [`problems`] lists the problems in a report, and then its symptoms. [`explain`] replays one run and records
 //! the trace lines and packets around the problem. The module of the problem's product then picks the
 //! chain of events from this recording and names a cause. [`test_remedies`] compares the changes that
 //! the cause suggests with the unchanged scenario, over many seeds.
@@ -21,6 +21,7 @@
 //! ```
 
 mod alertmanager;
+mod checks;
 mod consul;
 mod docker;
 mod evidence;
@@ -33,7 +34,7 @@ mod seen;
 mod spread;
 mod store;
 
-use std::cmp::Reverse;
+use std::{cell::LazyCell, cmp::Reverse};
 
 use wavetank_protocol::Nanos;
 use wavetank_reports::{
@@ -42,7 +43,7 @@ use wavetank_reports::{
 };
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
-    metrics::{self, Metric, Topic},
+    metrics::{self, ALL_PROBLEMS, Metric, PROBLEMS, Topic},
     plan::Plan,
     threshold::Aggregate,
 };
@@ -55,7 +56,7 @@ pub use wavetank_reports::explanation::{
     Breakdown, Causes, Explanation, Finding, Message, Problem, Remedies, Remedy, Share, Step,
 };
 
-/// The problems and causes of each product. Earlier problems rank as worse.
+/// The kinds and causes of each product. Earlier symptoms rank as worse.
 const PRODUCTS: &[(&[Kind], &[&Cause])] = &[
     (consul::KINDS, consul::CAUSES),
     (alertmanager::KINDS, alertmanager::CAUSES),
@@ -94,7 +95,7 @@ macro_rules! causes {
 }
 use causes;
 
-/// A kind of problem.
+/// A kind of problem or symptom whose cause can be traced.
 #[derive(Clone, Copy)]
 struct Kind {
     /// The metric that counts or measures it.
@@ -120,6 +121,7 @@ impl Kind {
         PRODUCTS.iter().flat_map(|product| product.0)
     }
 
+    /// Returns the kind of a problem that [`traced`] has returned.
     fn of(problem: &Problem) -> &'static Self {
         Self::all().find(|kind| kind.name == problem.kind).unwrap_or(&gossip::VIEW)
     }
@@ -131,7 +133,13 @@ impl Kind {
 
     /// Returns a problem of this kind without any details.
     fn problem(&self, seed: u64) -> Problem {
-        Problem { seed, metric: self.metric.name, kind: self.name, ..Problem::default() }
+        Problem {
+            seed,
+            metric: self.metric.name,
+            kind: self.name,
+            is_symptom: true,
+            ..Problem::default()
+        }
     }
 
     /// Lists the incidents of the metric.
@@ -178,6 +186,15 @@ impl Kind {
     }
 }
 
+/// Returns what to trace in order to explain a problem, or `None` if it can only be described.
+fn traced(problem: &Problem) -> Option<&Problem> {
+    let has_kind = || problem.is_symptom || Kind::all().any(|kind| kind.name == problem.kind);
+    match &problem.check {
+        Some(check) => check.symptom.as_deref(),
+        None => (!problem.is_only_counted && has_kind()).then_some(problem),
+    }
+}
+
 fn length(problem: &Problem) -> Nanos {
     problem.until_ns.map_or(Nanos::MAX, |until| until.saturating_sub(problem.from_ns))
 }
@@ -187,29 +204,44 @@ pub fn all_causes() -> impl Iterator<Item = &'static Cause> {
     evidence::CAUSES.iter().chain(PRODUCTS.iter().flat_map(|product| product.1)).copied()
 }
 
-/// Returns the name and the metric of each kind of problem.
+/// Returns the name and the metric of each kind of problem, and then of each kind of symptom.
 pub fn all_kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
-    Kind::all().map(|kind| (kind.name, kind.metric.name))
+    let problems = PROBLEMS.iter().map(|metric| (checks::name(metric), metric.name));
+    let symptoms = Kind::all().filter(|kind| !kind.metric.is_problem());
+    problems.chain(symptoms.map(|kind| (kind.name, kind.metric.name)))
 }
 
-/// Returns whether any kind of problem accounts for a failed threshold on this metric.
+/// Returns whether any kind of problem or symptom accounts for a failed threshold on this metric.
 pub fn covers(metric: &str) -> bool {
-    Kind::all().any(|kind| kind.covers(metric))
+    metrics::metric(metric).is_some_and(|metric| metric.is_problem() || metric == &ALL_PROBLEMS)
+        || Kind::all().any(|kind| kind.covers(metric))
 }
 
 /// Returns whether a problem counts toward a metric, such as a leaderless period toward
 /// `leader.downtime`.
 pub fn concerns(problem: &Problem, metric: &str) -> bool {
-    Kind::of(problem).covers(metric)
+    if metric == ALL_PROBLEMS.name {
+        return !problem.is_symptom;
+    }
+    traced(problem).is_some_and(|problem| Kind::of(problem).covers(metric))
 }
 
-/// Lists the problems in a report, worst first: those behind a failed threshold, then other problems,
-/// and then routine delays. A delay that is behind a failed threshold is not routine.
+/// Lists the cases of a report's [problems](Report::problems) in their order, and then its symptoms.
 pub fn problems(plan: &Plan, report: &Report) -> Vec<Problem> {
+    let symptoms = symptoms(plan, report);
+    let problems = report.problems();
+    let mut all: Vec<_> = problems.iter().flat_map(|kind| checks::cases(kind, &symptoms)).collect();
+    all.extend(symptoms);
+    all
+}
+
+/// Lists the symptoms in a report, worst first: those behind a failed threshold, then the others, and
+/// then routine delays. A delay that is behind a failed threshold is not routine.
+fn symptoms(plan: &Plan, report: &Report) -> Vec<Problem> {
     let failed: Vec<&str> =
         report.thresholds.iter().filter(|t| !t.passed).map(|t| t.metric.as_str()).collect();
     let mut all = Vec::new();
-    for (index, kind) in Kind::all().enumerate() {
+    for (index, kind) in Kind::all().filter(|kind| !kind.metric.is_problem()).enumerate() {
         let has_failed = failed.iter().any(|metric| kind.covers(metric));
         let routine = (kind.routine)(plan);
         for run in &report.runs {
@@ -238,6 +270,14 @@ pub fn view(seed: u64, node: &str, about: &str, at_ns: Nanos) -> Problem {
 
 /// Replays the run of a problem, and returns its cause and chain of events.
 pub fn explain(scenario: &CheckedScenario, problem: &Problem) -> Explanation {
+    let described = Explanation {
+        scenario: scenario.plan.name.clone(),
+        problem: problem.clone(),
+        ..Explanation::default()
+    };
+    let Some(problem) = traced(problem) else {
+        return Explanation { cause: checks::untraced(problem), ..described };
+    };
     let recording = Recording::new(&scenario.plan, &[problem]);
     let (kind, mut chain) = (Kind::of(problem), Vec::new());
     let blame = (kind.explain)(&recording, problem, &mut chain).unwrap_or_else(Blame::unknown);
@@ -251,14 +291,7 @@ pub fn explain(scenario: &CheckedScenario, problem: &Problem) -> Explanation {
         }
     }
     unique.sort_by_key(|step| (step.time_ns, !step.node.is_empty()));
-    Explanation {
-        scenario: scenario.plan.name.clone(),
-        problem: problem.clone(),
-        cause: blame.finding(),
-        chain: unique,
-        candidates,
-        remedies: None,
-    }
+    Explanation { cause: blame.finding(), chain: unique, candidates, ..described }
 }
 
 /// Finds the causes of many problems, which must be in the order of [`problems`]. Each run is replayed
@@ -293,11 +326,14 @@ pub fn breakdown(
             let chunks = own.chunks(own.len().div_ceil(MAX_PER_RUN).max(1));
             sample.extend(chunks.map(|chunk| (index, chunk[0], chunk.len() as f64)));
         }
-        let sampled: Vec<&Problem> = sample.iter().map(|item| item.1).collect();
-        let recording = Recording::new(&scenario.plan, &sampled);
+        let sampled: Vec<&Problem> = sample.iter().filter_map(|item| traced(item.1)).collect();
+        let recording = LazyCell::new(|| Recording::new(&scenario.plan, &sampled));
         for (index, problem, fraction) in sample {
-            let blame = (Kind::of(problem).explain)(&recording, problem, &mut Vec::new());
-            let cause = blame.unwrap_or_else(Blame::unknown).finding();
+            let trace = |problem: &Problem| {
+                let blame = (Kind::of(problem).explain)(&recording, problem, &mut Vec::new());
+                blame.unwrap_or_else(Blame::unknown).finding()
+            };
+            let cause = traced(problem).map_or_else(|| checks::untraced(problem), trace);
             let Causes { explained, causes, .. } = &mut kinds[index];
             *explained += 1;
             let is_same =

@@ -128,7 +128,7 @@ pub fn test_remedies(
             tested.push(overrides);
         }
     }
-    let kind = Kind::of(problem);
+    let kind = Kind::of(super::traced(problem).unwrap_or(problem));
     let statistic = Statistic::new(kind.statistic.0.unwrap_or(kind.metric), kind.statistic.1);
     // With the fewest seeds, the tests may use two cores' worth of the budget.
     let most = seeds.map_or(2 * EFFECTS / (effects.max(1) * SEEDS.0), |_| u64::MAX);

@@ -128,7 +128,7 @@ pub(super) fn forbids_events(threshold: &Threshold) -> bool {
         Op::Less => threshold.aggregate == Aggregate::Count && threshold.value <= 1.0,
         _ => false,
     };
-    counter && none
+    counter && none && threshold.aggregate != Aggregate::Duration
 }
 
 fn judge_threshold(

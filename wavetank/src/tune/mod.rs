@@ -159,6 +159,9 @@ pub struct Choice {
     pub evaluation: Evaluation,
     /// The verdict of the fresh seeds.
     pub status: Status,
+    /// The problems that the current settings do not have, or have significantly less of, worst
+    /// first. Such settings never get a check mark.
+    pub worse_problems: Vec<Change>,
     /// The network changes under which a threshold fails, such as `loss doubled`.
     pub fragile: Vec<String>,
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use wavetank_reports::{
-    Statistic,
+    Statistic, compare,
     report::ThresholdVerdict,
     scorecard::{self, Change},
 };
@@ -472,6 +472,12 @@ impl<'a> Search<'a> {
         self.guarded(trial, seeds, count).first().copied().filter(|change| change.factor() > limit)
     }
 
+    /// Returns the problems that a trial adds or makes significantly worse.
+    fn worse_problems(&mut self, trial: usize, (seeds, count): (Seeds, usize)) -> Vec<Change> {
+        let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, seeds, count));
+        compare::worse_problems(&a, &b)
+    }
+
     /// Returns whether a trial passes all thresholds and guards.
     fn passes(&mut self, trial: usize, seeds: Seeds, count: usize) -> bool {
         !self.trials.all[trial].aborted
@@ -603,6 +609,7 @@ impl<'a> Search<'a> {
             report: (*self.trials.report(trial, seeds, count)).clone(),
             evaluation,
             status,
+            worse_problems: self.worse_problems(trial, self.trials.common_seeds(&[CURRENT, trial])),
             fragile: self.fragile.remove(&trial).unwrap_or_default(),
         }
     }
@@ -619,7 +626,9 @@ impl<'a> Search<'a> {
             all.push(Candidate {
                 changes: self.trials.all[trial].changes.clone(),
                 values: goals.iter().map(|g| g.value(&report).unwrap_or(f64::INFINITY)).collect(),
-                passed: !has_failed && self.passes(trial, Seeds::Search, seeds),
+                passed: !has_failed
+                    && self.passes(trial, Seeds::Search, seeds)
+                    && self.worse_problems(trial, (Seeds::Search, seeds)).is_empty(),
             });
         }
         all

@@ -18,6 +18,7 @@ pub(crate) fn list(problems: &[Problem]) -> Value {
                 "seed": problem.seed,
                 "metric": problem.metric,
                 "text": problem.describe(),
+                "is_symptom": problem.is_symptom,
                 "is_routine": problem.is_routine,
             }));
         }

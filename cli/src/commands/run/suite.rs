@@ -7,7 +7,11 @@ use wavetank::{
     Format, RenderOptions, Scenario, ScenarioReport,
     output_folder::OutputFolder,
     reports::{
-        Report, answers::next_steps::shell_words, format::junit_suites, terminal::style,
+        Report,
+        answers::{next_steps::shell_words, verdict::name_problems},
+        format::junit_suites,
+        report::ProblemKind,
+        terminal::style,
         units::plural,
     },
     scenarios::CheckedScenario,
@@ -282,7 +286,13 @@ fn summary(args: &Args, result: &Finished<'_>, screen: &Screen) -> String {
     };
     let (color, mark) = if result.passed() { (style::GREEN, "✓") } else { (style::RED, "✗") };
     let (mark, source) = (screen.style(color, mark), screen.style(style::BOLD, entry.source));
-    let mut out = format!("{mark} {source}: {status}\n");
+    let problems: Vec<String> = report.problems().iter().map(ProblemKind::name).collect();
+    let problems = if problems.is_empty() {
+        String::new()
+    } else {
+        format!("; {}", name_problems(&problems, 1))
+    };
+    let mut out = format!("{mark} {source}: {status}{problems}\n");
     if result.passed() || !result.is_complete() {
         return out;
     }

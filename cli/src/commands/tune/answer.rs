@@ -105,6 +105,8 @@ impl Answer<'_> {
         let mut changes: Vec<Change> =
             self.statistics().iter().map(|f| self.change(*f, choice)).collect();
         changes.retain(Change::is_trade_off);
+        changes.retain(|c| choice.worse_problems.iter().all(|p| p.statistic != c.statistic));
+        changes.extend(&choice.worse_problems);
         changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
         changes
     }
@@ -185,6 +187,8 @@ impl Answer<'_> {
         let costs = tuned.options.iter().flat_map(|option| self.trade_offs(option));
         let worst = costs.rev().max_by(|a, b| a.factor().total_cmp(&b.factor()));
         let worst = worst.filter(|change| change.factor() >= LARGE);
+        // A problem matters more than any measurement, however small its change is.
+        let worst = tuned.options.iter().find_map(|o| o.worse_problems.first().copied()).or(worst);
         let mut text = match &tuned.options[..] {
             [] if ended_early => "the search ran out of budget before it found a gain".to_owned(),
             [] => {

@@ -5,7 +5,9 @@ use unicode_width::UnicodeWidthStr;
 use wavetank_sim_core::{
     expectation::Tally,
     metrics::{self, METRICS, Metric},
-    outcome::{Counter, Gauge, Incident, MetricKind, Outcome, PerformedEntry, Sample},
+    outcome::{
+        Counter, Gauge, Incident, MetricKind, Outcome, PerformedEntry, Problem, Reason, Sample,
+    },
     threshold::Threshold,
 };
 
@@ -14,7 +16,7 @@ use crate::{
     answers::{self, blame, cases, headline::choose},
     document::Headline,
     plots::PlanFacts,
-    report::{Report, ScenarioInfo},
+    report::{ProblemKind, Report, ScenarioInfo},
     terminal::Tone,
 };
 
@@ -88,27 +90,83 @@ fn the_worst_cases_are_listed_and_the_rest_are_summarized() {
     );
 }
 
+/// Builds a run with these periods. A period without an end lasts until the run ends at 90s.
+fn unhealthy(seed: u64, periods: &[(&'static Metric, u64, Option<u64>)]) -> Outcome {
+    let mut run = outcome(seed, Some(9 * SECOND), 0);
+    for &(metric, from, until) in periods {
+        run.add_count(Counter { metric, count: 1 });
+        run.problems.push(Problem {
+            metric: metric.name.into(),
+            subject: "dc1".into(),
+            reason: Reason::NoQuorum,
+            from: from * SECOND,
+            until: until.map(|until| until * SECOND),
+            duration: (until.unwrap_or(90) - from) * SECOND,
+            deadline: 20 * SECOND,
+            count: 2,
+            nodes: vec!["a-01".into(), "a-02".into()],
+        });
+    }
+    run.rank_problems();
+    run
+}
+
+fn with_problems(wanted: &[(&str, &str)]) -> Report {
+    let (leader, voters) = (&metrics::LEADER_CHECK, &metrics::VOTERS_CHECK);
+    let mut third = unhealthy(3, &[]);
+    third.add_count(Counter { metric: &metrics::WAN_FALSE_POSITIVES, count: 4 });
+    third.rank_problems();
+    let runs = vec![
+        unhealthy(1, &[(voters, 10, Some(40)), (leader, 10, Some(80))]),
+        unhealthy(2, &[(leader, 45, None)]),
+        third,
+    ];
+    Report::new(scenario_info(), runs, &thresholds(wanted))
+}
+
 #[test]
-fn the_verdict_warns_about_problems_that_no_threshold_catches() {
-    for (wanted, last) in [
-        (&[][..], "DONE: no thresholds set; warning: 2 unhealed partitions"),
+fn problems_come_first_in_order_of_harm() {
+    let wanted = [("problems", "count == 0"), ("problems.voters", "count == 0")];
+    check(&with_problems(&wanted), &RenderOptions::default(), &expect![[]]);
+}
+
+#[test]
+fn detailed_formats_show_every_period_with_its_deadline() {
+    let (report, options) =
+        (with_problems(&[]), RenderOptions { full: true, ..RenderOptions::default() });
+    let text = unwrapped(&render(&report, Format::Text, &options));
+    let second = "dc1: no quorum (a-01, a-02) at 10s for 70s, deadline 20s, seed 1";
+    assert!(text.contains(second), "{text}");
+    let text = render(&report, Format::Markdown, &options);
+    assert!(text.contains("| dc1 | no quorum | a-01, a-02 | 10s | 70s | 20s | 1 |"), "{text}");
+}
+
+#[test]
+fn the_headline_is_the_worst_problem() {
+    let Headline { finding, after, basis, tone, .. } =
+        choose(&with_problems(&[]), &PlanFacts::default());
+    let wanted = "No working leader in 2 of 3 runs. Worst case: no quorum, over 45s (run ended).";
+    assert_eq!(((finding + &after).as_str(), basis.worst, tone), (wanted, Some(2), Tone::Bad));
+}
+
+#[test]
+fn the_last_line_names_problems_and_warnings_but_not_symptoms() {
+    let symptom = run_with(&[(&metrics::MISSED, 3)], &metrics::DISSEMINATION_T100, None);
+    let mut skipped = symptom.clone();
+    skipped.unlisted.absent.push("failover".into());
+    let problem = unhealthy(1, &[(&metrics::UDP_CHECK, 0, None)]);
+    let passing = &[("false_positives.episodes", "count == 0")][..];
+    for (run, wanted, last) in [
+        (&symptom, &[][..], "DONE: no thresholds set; no problems found"),
+        (&symptom, passing, "PASS: 1 of 1 threshold met; no problems found"),
+        (&problem, passing, "PASS: 1 of 1 threshold met; problem: UDP blocked"),
         (
-            &[("detection.all", "max < 20s")],
-            "PASS: 1 of 1 threshold met; warning: 2 unhealed partitions",
+            &skipped,
+            &[],
+            "DONE: no thresholds set; no problems found; warning: 1 skipped timeline event",
         ),
-        (&[("heal", "count == 2")], "PASS: 1 of 1 threshold met; warning: 2 unhealed partitions"),
     ] {
-        let never = |seed| {
-            let mut outcome = outcome(seed, Some(9 * SECOND), 0);
-            let heal = Sample {
-                metric: &metrics::HEAL,
-                occurrence: "split".into(),
-                ..outcome.samples[0].clone()
-            };
-            outcome.samples.push(Sample { value: None, ..heal });
-            outcome
-        };
-        let report = Report::new(scenario_info(), vec![never(1), never(2)], &thresholds(wanted));
+        let report = Report::new(scenario_info(), vec![run.clone()], &thresholds(wanted));
         let text = render(&report, Format::Text, &RenderOptions::default());
         assert_eq!(text.lines().last(), Some(last), "{text}");
     }
@@ -132,15 +190,13 @@ fn lost_alerts_are_reported_as_a_problem() {
     let run = run_with(&counts, &metrics::NOTIFICATIONS_TIME, Some(SECOND));
     let report = Report::new(scenario_info(), vec![run], &[]);
     let text = render(&report, Format::Text, &RenderOptions::default());
-    assert!(
-        text.contains("Lost alerts          40 (an alert group triggered no notification)\n"),
-        "{text}"
-    );
-    assert!(text.ends_with("set; warning: 40 lost alerts\n"), "{text}");
+    let row = "Lost alerts 40 1/1 notifications.missed an alert group triggered no notification";
+    assert!(unwrapped(&text).contains(row), "{text}");
+    assert!(text.ends_with("set; problem: lost alerts\n"), "{text}");
 }
 
 #[test]
-fn lost_direct_messages_are_reported_as_a_problem() {
+fn lost_direct_messages_have_a_row() {
     let run = run_with(&[(&metrics::DIRECT_MISSED, 1)], &metrics::DIRECT_T100, None);
     let text = render(
         &Report::new(scenario_info(), vec![run], &[]),
@@ -151,7 +207,7 @@ fn lost_direct_messages_are_reported_as_a_problem() {
         text.contains("Direct message        never   never   never  never arrived\n"),
         "{text}"
     );
-    assert!(text.ends_with("set; warning: 1 undelivered message, 1 lost message\n"), "{text}");
+    assert!(text.contains("Lost messages        1 ("), "{text}");
 }
 
 #[test]
@@ -184,21 +240,20 @@ fn partition_deaths_are_shown_next_to_false_positives() {
     let text = render(&report, Format::Text, &RenderOptions::default());
     assert!(text.contains("  0 in 2 node-hours (excludes partitioned nodes)\n"), "{text}");
     assert!(text.contains("  Partition deaths     3 ("), "{text}");
-    // The suggested threshold must catch the problem that occurred.
-    assert!(text.contains("--require 'heal: max < 1m'"), "{text}");
 }
 
 #[test]
-fn a_partition_caused_by_a_config_change_is_reported_as_a_problem() {
+fn a_partition_caused_by_a_config_change_is_pointed_out() {
     let mut run = run_with(&[], &metrics::HEAL, Some(SECOND));
-    for (action, seen) in [
-        ("partition", "no problems found"),
-        ("set-config", "warning: 1 partition caused by a config change"),
-    ] {
+    for (action, is_named) in [("partition", false), ("set-config", true)] {
         run.happened[0].action = action.into();
         let report = Report::new(scenario_info(), vec![run.clone()], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
-        assert!(text.ends_with(&format!("DONE: no thresholds set; {seen}\n")), "{text}");
+        assert_eq!(
+            unwrapped(&text).contains("1 partition caused by a config change"),
+            is_named,
+            "{text}"
+        );
     }
 }
 
@@ -227,7 +282,6 @@ fn flapping_during_a_permanent_partition_is_reported() {
     let text = render(&report, Format::Text, &RenderOptions::default());
     let said = "Flapping             8 (a node was marked dead, then alive again)\n";
     assert!(text.contains(said), "{text}");
-    assert!(text.ends_with("warning: 1 unconverged run, 8 flaps\n"), "{text}");
 }
 
 #[test]
@@ -372,7 +426,7 @@ fn a_run_that_ended_early_fails_in_every_format() {
     assert!(
         text(Format::Github).starts_with("::error title=two <zones>%3A incomplete::1 of 2 runs")
     );
-    let said = "1 of 2 runs ended early (seed 1 at 62s): more than 2 messages queued at a node\n  on average\nFAIL: incomplete results; warning: 1 incomplete detection\n";
+    let said = "1 of 2 runs ended early (seed 1 at 62s): more than 2 messages queued at a node\n  on average\nFAIL: incomplete results; no problems found\n";
     assert!(text(Format::Text).ends_with(said), "{}", text(Format::Text));
 }
 
@@ -389,7 +443,7 @@ fn the_verdict_names_each_metric_once_and_counts_the_others() {
     let report =
         Report::new(scenario_info(), vec![outcome(1, Some(9 * SECOND), 0)], &thresholds(&wanted));
     let text = render(&report, Format::Text, &RenderOptions::default());
-    let said = "Failed: detection.first, detection.all, suspicions and 2 more metrics\nFAIL: 6 of 6 thresholds failed\n";
+    let said = "Failed: detection.first, detection.all, suspicions and 2 more metrics\nFAIL: 6 of 6 thresholds failed; no problems found\n";
     assert!(text.ends_with(said), "{text}");
 }
 
@@ -440,28 +494,23 @@ fn a_crash_near_the_end_reports_that_the_run_ended_too_soon() {
         run.add_expectations(&metrics::family::DETECTIONS, tally);
         let report = Report::new(scenario_info(), vec![run], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
-        let said = "never reached all nodes (the run ended too soon)";
+        let said = "n/a n/a n/a unfinished when the run ended";
         assert_eq!(unwrapped(&text).contains(said), too_late, "{text}");
-        let Headline { after, .. } = choose(&report, &PlanFacts::default());
-        assert_eq!(after == " (the run ended too soon).", too_late, "{after}");
+        let Headline { finding, .. } = choose(&report, &PlanFacts::default());
+        assert_eq!(finding.starts_with("unfinished"), too_late, "{finding}");
     }
 }
 
 #[test]
-fn a_partition_near_the_end_reports_that_the_run_ended_too_soon() {
-    for (end, too_late) in [(85, true), (60, false)] {
-        let mut run = run_with(&[], &metrics::HEAL, None);
-        run.samples[0].time = end * SECOND;
-        let info = ScenarioInfo { longest_suspicion_ns: Some(25 * SECOND), ..scenario_info() };
-        let report = Report::new(info, vec![run], &[]);
+fn a_state_is_stuck_only_if_its_run_ends_with_a_problem() {
+    for (until, wanted) in
+        [(None, "never never never never healed"), (Some(50), "n/a n/a n/a unfinished")]
+    {
+        let mut run = unhealthy(1, &[(&metrics::SPLIT_CHECK, 10, until)]);
+        run.samples = run_with(&[], &metrics::HEAL, None).samples;
+        let report = Report::new(scenario_info(), vec![run], &[]);
         let text = render(&report, Format::Text, &RenderOptions::default());
-        assert_eq!(
-            unwrapped(&text).contains("never healed (the run ended too soon)"),
-            too_late,
-            "{text}"
-        );
-        let Headline { after, .. } = choose(&report, &PlanFacts::default());
-        assert_eq!(after == " (the run ended too soon).", too_late, "{after}");
+        assert!(unwrapped(&text).contains(&format!("Partition recovery {wanted}")), "{text}");
     }
 }
 
@@ -579,6 +628,11 @@ impl Random {
                 }
             }
         }
+        for check in METRICS.iter().filter(|metric| metric.is_check()) {
+            let period = unhealthy(seed, &[(check, self.below(60), None)]).problems.remove(0);
+            let (subject, nodes) = (self.name(), vec![self.name(), self.name()]);
+            out.problems.push(Problem { subject, nodes, ..period });
+        }
         for _ in 0..self.below(2) * self.below(300) {
             let from = self.below(60) * SECOND;
             out.troubles.push(Incident {
@@ -597,7 +651,7 @@ impl Random {
 }
 
 #[test]
-fn every_problem_is_shown_and_is_in_the_verdict() {
+fn every_problem_and_symptom_is_shown_and_the_worst_problem_is_in_the_verdict() {
     for seed in 1..=50 {
         let mut random = Random(seed * 0x9E37_79B9);
         let runs = (1..=1 + random.below(12)).map(|seed| random.outcome(seed)).collect();
@@ -624,15 +678,11 @@ fn every_problem_is_shown_and_is_in_the_verdict() {
             };
             let text = render(&report, Format::Text, &options);
             let lines: Vec<&str> = text.lines().collect();
-            let verdict =
-                unwrapped(text.rsplit("\nReport: ").next().expect("the output has a verdict"));
-            for bad in answers::all(&report).iter().filter(|answer| answer.tone == Tone::Bad) {
-                assert!(text.contains(&format!("\n  {}  ", bad.subject)), "seed {seed}:\n{text}");
-                let problem = bad.problem.as_deref().expect(bad.subject);
-                let has_failed = wanted.iter().any(|t| bad.is_about(t.metric));
-                let is_named = verdict.contains(problem)
-                    || has_failed && bad.metric.is_some_and(|m| verdict.contains(m.name));
-                assert!(is_named, "seed {seed}, {problem}:\n{text}");
+            for answer in answers::all(&report).iter().filter(|answer| answer.concern.is_some()) {
+                assert!(
+                    text.contains(&format!("\n  {}  ", answer.subject)),
+                    "seed {seed}:\n{text}"
+                );
             }
             let failed = report.thresholds.iter().filter(|t| !t.passed).count();
             assert_eq!(text.matches("\n  ✗ ").count(), failed, "seed {seed}:\n{text}");
@@ -646,6 +696,9 @@ fn every_problem_is_shown_and_is_in_the_verdict() {
                 ["PASS: ", "FAIL: ", "DONE: "].iter().any(|s| last.starts_with(s)),
                 "seed {seed}: {last}"
             );
+            let worst = report.problems().first().map(ProblemKind::name);
+            let worst = worst.as_deref().unwrap_or("no problems found");
+            assert!(last.contains(worst), "seed {seed}: {last}");
         }
     }
 }

@@ -1,16 +1,16 @@
-//! The results in the terminal summary: a table of times, then one labeled line for each other
-//! result, with the worst cases below each problem.
+//! The measurements in the terminal summary: a table of times, then one labeled line for each other
+//! result, with the worst cases below each symptom.
 
 use wavetank_sim_core::outcome::Unit;
 
 use super::{fit, screen::NO_LIMIT};
 use crate::{
     answers::{
-        ALWAYS_SHOWN, Answer, FALSE_POSITIVE_RATE, Times, TroubleCases, UNDECIDED,
+        ALWAYS_SHOWN, Answer, Concern, FALSE_POSITIVE_RATE, Times, TroubleCases, UNDECIDED,
         cases::{self, Case},
     },
     terminal::{
-        TextPage, Tone,
+        TextPage,
         bars::{bars, bins},
         lines::{clip, columns, pad, without_controls, wrap_to},
         style,
@@ -33,7 +33,7 @@ const HISTOGRAM_COLUMNS: usize = 20;
 /// The maximum number of lines for one result. Only long names reach this limit.
 const SENTENCE_LINES: usize = 3;
 /// The indentation of the cases below a problem.
-const CASE_INDENT: usize = 4;
+pub(super) const CASE_INDENT: usize = 4;
 
 /// A result and its formatted lines.
 struct Row<'a> {
@@ -45,15 +45,16 @@ struct Row<'a> {
 }
 
 impl TextPage {
-    /// Formats the results in at most `limit` lines, or in the minimum that the rows that are
-    /// never hidden need. With `full`, each result includes its details.
+    /// Formats the results other than problems in at most `limit` lines, or in the minimum that the
+    /// rows that are never hidden need. With `full`, each result includes its details.
     pub(super) fn answers(&self, answers: &[Answer<'_>], limit: usize, full: bool) -> Vec<String> {
         let row = |answer| Row {
             answer,
             text: self.answer_text(answer, full),
             case_lines: answer.trouble.as_ref().map_or(0, case_lines),
         };
-        let mut rows: Vec<Row<'_>> = answers.iter().map(row).collect();
+        let mut rows: Vec<Row<'_>> =
+            answers.iter().filter(|a| a.problem().is_none()).map(row).collect();
         rows.sort_by_key(|row| row.answer.times.is_none());
         let folded = fold(&mut rows, limit);
 
@@ -69,7 +70,8 @@ impl TextPage {
             out.push(format!("  {:LABEL_WIDTH$}{}", "", self.style(style::FAINT, &head)));
         }
         for (row, more) in rows.iter().zip(given) {
-            let color = if row.answer.tone == Tone::Bad { style::RED } else { style::NONE };
+            let is_warning = matches!(row.answer.concern, Some(Concern::Warning(_)));
+            let color = if is_warning { style::YELLOW } else { style::NONE };
             let label = self.style(color, &pad(row.answer.subject, LABEL_WIDTH));
             out.push(format!("  {label}{}", row.text[0]));
             out.extend(row.text[1..].iter().map(|line| format!("  {:LABEL_WIDTH$}{line}", "")));
@@ -136,18 +138,18 @@ fn has_times(rows: &[Row<'_>]) -> bool {
     rows.iter().any(|row| row.answer.times.is_some())
 }
 
-/// Returns the number of lines needed when each problem lists only its worst case.
+/// Returns the number of lines needed when each symptom lists only its worst case.
 fn min_lines(rows: &[Row<'_>], folded: &[String]) -> usize {
     let lines: usize = rows.iter().map(|row| row.text.len() + row.case_lines.min(1)).sum();
     lines + usize::from(has_times(rows)) + usize::from(!folded.is_empty())
 }
 
 /// Removes rows from the bottom until the rest fit in `limit` lines, and returns their labels.
-/// Problems, excused and pending counts, and the rows in [`ALWAYS_SHOWN`] are never removed.
+/// Symptoms, warnings, excused and pending counts, and the rows in [`ALWAYS_SHOWN`] are never removed.
 fn fold(rows: &mut Vec<Row<'_>>, limit: usize) -> Vec<String> {
     let is_optional = |row: &Row<'_>| {
         let mut required = ALWAYS_SHOWN.iter().chain(&UNDECIDED);
-        row.answer.tone != Tone::Bad && required.all(|&subject| subject != row.answer.subject)
+        row.answer.concern.is_none() && required.all(|&subject| subject != row.answer.subject)
     };
     let mut folded = Vec::new();
     while min_lines(rows, &folded) > limit {
@@ -163,7 +165,7 @@ fn case_lines(trouble: &TroubleCases<'_>) -> usize {
 }
 
 /// Formats the worst cases of a problem and a summary of the rest in at most `lines` lines.
-fn worst(trouble: &TroubleCases<'_>, lines: usize, width: usize) -> Vec<String> {
+pub(super) fn worst(trouble: &TroubleCases<'_>, lines: usize, width: usize) -> Vec<String> {
     let all = case_lines(trouble);
     let shown = if lines < all && lines > 1 { lines - 1 } else { lines.min(trouble.cases.len()) };
     let (shown, others) = trouble.cases.split_at(shown);

@@ -3,6 +3,7 @@
 
 mod answers;
 mod fit;
+mod problems;
 mod screen;
 mod thresholds;
 

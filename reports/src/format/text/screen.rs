@@ -1,4 +1,4 @@
-//! The terminal summary: header, results, thresholds, next steps and verdict.
+//! The terminal summary: header, problems, measurements, thresholds, next steps and verdict.
 //!
 //! Unless `full` is set, the summary fits a small terminal, and rows that do not fit are named in a
 //! single line. Problems and failed thresholds are never hidden, even if they do not fit.
@@ -33,6 +33,7 @@ pub(super) const NO_LIMIT: usize = usize::MAX;
 pub(super) fn write(page: &mut TextPage, report: &Report, options: &RenderOptions) {
     let answers = answers::all(report);
     let title = vec![page.style(style::BOLD, &page.title(report))];
+    let problems = page.problems(report, &answers, options.full);
     let next = page.next_step_lines(report, &answers, options);
     let end = page.verdict_lines(report, &Verdict::of(report, &answers));
     // Formats the results and the thresholds within the given line limits.
@@ -46,14 +47,16 @@ pub(super) fn write(page: &mut TextPage, report: &Report, options: &RenderOption
         blocks(NO_LIMIT, NO_LIMIT)
     } else {
         let wanted = blocks(NO_LIMIT, NO_LIMIT).map(|lines| lines.len());
-        let blanks = 2 + wanted.iter().filter(|&&lines| lines > 0).count();
-        let room = MAX_LINES.saturating_sub(blanks + next.len() + end.len());
+        let blanks = 2 + wanted.iter().chain([&problems.len()]).filter(|&&lines| lines > 0).count();
+        let room = MAX_LINES.saturating_sub(blanks + problems.len() + next.len() + end.len());
         let [first, second] = fit::share_lines(room, wanted);
         // Some results are always shown, even if they exceed their half of the lines.
         let extra = page.answers(&answers, 0, false).len().saturating_sub(first);
         blocks(first + extra, second.saturating_sub(extra))
     };
-    for block in [title, answer_lines, threshold_lines].iter().filter(|block| !block.is_empty()) {
+    for block in
+        [title, problems, answer_lines, threshold_lines].iter().filter(|block| !block.is_empty())
+    {
         for line in block {
             page.line(line);
         }
@@ -125,35 +128,31 @@ impl TextPage {
         out
     }
 
-    /// Formats the verdict. The last line always starts with the status and has as many warnings as
-    /// fit. The rest go above it.
+    /// Formats the verdict. The last line always starts with the status, and names the worst problem
+    /// or says that there is none. The cause of a failure and the warnings go above it if necessary.
     fn verdict_lines(&self, report: &Report, verdict: &Verdict) -> Vec<String> {
-        let line = |text: &str| without_controls(&format!("{}: {text}", verdict.status()));
-        let fits = |text: &String| columns(&line(text)) <= self.width;
-        let Verdict { outcome, cause, warnings, .. } = verdict;
-        let (mut details, mut last) = (Vec::new(), verdict.text());
-        if !fits(&last) {
+        let line = |verdict: &Verdict, problems: usize| {
+            without_controls(&format!("{}: {}", verdict.status(), verdict.text_with(problems)))
+        };
+        let fits = |verdict: &Verdict, problems| columns(&line(verdict, problems)) <= self.width;
+        let (mut details, mut last) = (Vec::new(), verdict.clone());
+        if !fits(&last, 1) {
             let label = if report.unfinished.is_empty() { "Failed: " } else { "" };
-            details.extend(cause.iter().map(|why| answers::capitalized(&format!("{label}{why}"))));
-            let with = |shown: usize| match (warnings[..shown].join(", "), warnings.len() - shown) {
-                (_, 0) if shown == 0 => outcome.clone(),
-                (list, 0) => format!("{outcome}; warning: {list}"),
-                (_, more) if shown == 0 => format!("{outcome}; {} above", plural(more, "warning")),
-                (list, more) => format!("{outcome}; warning: {list} (+{more} above)"),
-            };
-            let shown = (0..=warnings.len()).rfind(|&shown| fits(&with(shown))).unwrap_or(0);
-            if shown < warnings.len() {
-                details.push(format!("Warning: {}", warnings[shown..].join(", ")));
-            }
-            last = with(shown);
+            details.extend(
+                last.cause.take().map(|why| answers::capitalized(&format!("{label}{why}"))),
+            );
         }
+        if !fits(&last, 1) && !last.warnings.is_empty() {
+            details.push(format!("Warning: {}", std::mem::take(&mut last.warnings).join(", ")));
+        }
+        let shown = (1..=last.problems.len()).rfind(|&shown| fits(&last, shown)).unwrap_or(1);
         let mut lines = Vec::new();
         for detail in details {
             let wrapped = wrap_to(&without_controls(&detail), self.width - 2, NO_LIMIT);
             let indented = |(i, text)| if i == 0 { text } else { format!("  {text}") };
             lines.extend(wrapped.into_iter().enumerate().map(indented));
         }
-        lines.push(self.style(verdict.tone.mark().1, &clip(&line(&last), self.width)));
+        lines.push(self.style(verdict.tone.mark().1, &clip(&line(&last, shown), self.width)));
         lines
     }
 

@@ -3,5 +3,6 @@
 mod apps;
 mod gossip;
 mod raft;
+mod reports;
 mod servers;
 mod services;

@@ -1,0 +1,91 @@
+//! Connects the [list of problems](wavetank_reports::Report::problems) to the kinds whose causes can
+//! be traced.
+//!
+//! A health check's period has no chain of events of its own. It borrows that of a related symptom in
+//! the same period, and otherwise its reason stands for the cause.
+
+use std::cmp::Reverse;
+
+use wavetank_protocol::Nanos;
+use wavetank_reports::{answers::sentence, explanation::FailedCheck, report::ProblemKind};
+use wavetank_sim_core::metrics::{self as m, Metric};
+
+use super::{Finding, Kind, Problem, evidence::UNCLEAR, recording::node_of};
+
+/// The symptoms that can explain each health check, the most telling first.
+const SYMPTOMS: &[(&Metric, &[&Metric])] = &[
+    (&m::LEADER_CHECK, &[&m::LEADER_ELECTION_TIME, &m::WRITES_OUTAGE]),
+    (&m::CLIENTS_CHECK, &[&m::WRITES_OUTAGE]),
+    (&m::QUORUM_CHECK, &[&m::RING_QUORUM_LOST]),
+    (&m::EXITS_CHECK, &[&m::NAME_CONFLICTS, &m::CONVERGENCE]),
+    (&m::SPLIT_CHECK, &[&m::HEAL, &m::NAME_CONFLICTS, &m::PARTITION_DEATHS, &m::CONVERGENCE]),
+    (&m::LOCKS_CHECK, &[&m::LOCKS_FAILOVER_TIME]),
+    (&m::DNS_CHECK, &[&m::DNS_STALE_TIME, &m::DNS_MISSING_TIME]),
+    (&m::ENDPOINTS_CHECK, &[&m::ENDPOINTS_LOST, &m::ENDPOINTS_MISSED, &m::ENDPOINTS_STALE]),
+    (&m::RING_CHECK, &[&m::RING_UNHEALTHY, &m::RING_GONE, &m::RING_MISSED]),
+    (&m::SILENCES_CHECK, &[&m::SILENCES_MISSED, &m::SILENCES_T100]),
+    (&m::MEMBERS_CHECK, &[&m::NAME_CONFLICTS, &m::MISSED, &m::DETECTION_ALL, &m::CONVERGENCE]),
+];
+
+/// Returns the singular name of a problem.
+pub(super) fn name(metric: &Metric) -> &'static str {
+    Kind::all().find(|kind| kind.metric == metric).map_or(metric.wording().noun, |kind| kind.name)
+}
+
+/// Returns the cases of a kind of problem, worst first. There is at least one.
+pub(super) fn cases(kind: &ProblemKind<'_>, symptoms: &[Problem]) -> Vec<Problem> {
+    let (seed, metric) = (kind.seed, kind.metric.name);
+    let base = Problem { seed, metric, kind: name(kind.metric), ..Problem::default() };
+    if kind.cases.is_empty() {
+        return vec![Problem { is_only_counted: true, ..base }];
+    }
+    let related =
+        SYMPTOMS.iter().find(|(check, _)| *check == kind.metric).map_or(&[][..], |row| row.1);
+    let rank = |symptom: &Problem| related.iter().position(|metric| metric.name == symptom.metric);
+    let mut related: Vec<_> = symptoms.iter().filter_map(|s| Some((rank(s)?, s))).collect();
+    related.sort_by_key(|(_, symptom)| symptom.seed);
+    let cases = kind.cases.iter().map(|case| {
+        let problem = Problem {
+            seed: case.seed,
+            subject: case.subject.to_owned(),
+            observers: case.nodes.to_vec(),
+            occurrence: case.occurrence.to_owned(),
+            from_ns: case.from,
+            until_ns: case.until,
+            ..base.clone()
+        };
+        let from = related.partition_point(|(_, symptom)| symptom.seed < case.seed);
+        let to = related.partition_point(|(_, symptom)| symptom.seed <= case.seed);
+        let check = case.reason.zip(case.deadline).map(|(reason, deadline_ns)| FailedCheck {
+            reason: reason.text(),
+            deadline_ns,
+            nodes: case.count,
+            symptom: closest(&problem, &related[from..to]).cloned().map(Box::new),
+        });
+        Problem { check, ..problem }
+    });
+    cases.collect()
+}
+
+/// Returns the symptom that best matches a period: one about the same subject, then one of the most
+/// telling kind, and then the one that covers most of the period.
+fn closest<'a>(period: &Problem, symptoms: &[(usize, &'a Problem)]) -> Option<&'a Problem> {
+    let end = |problem: &Problem| problem.until_ns.unwrap_or(Nanos::MAX);
+    let score = |&(rank, symptom): &(usize, &'a Problem)| {
+        let overlap =
+            end(period).min(end(symptom)).checked_sub(period.from_ns.max(symptom.from_ns))?;
+        let is_same = node_of(&symptom.subject) == node_of(&period.subject);
+        Some(((Reverse(is_same), rank, Reverse(overlap)), symptom))
+    };
+    symptoms.iter().filter_map(score).min_by_key(|(key, _)| *key).map(|(_, symptom)| symptom)
+}
+
+/// Returns the finding for a problem whose cause cannot be traced.
+pub(super) fn untraced(problem: &Problem) -> Finding {
+    let meaning = m::metric(problem.metric).map_or("", |metric| metric.wording().meaning);
+    Finding {
+        name: problem.check.as_ref().map_or(UNCLEAR.name, |check| check.reason),
+        event: None,
+        sentence: sentence(meaning).trim_end_matches('.').to_owned(),
+    }
+}

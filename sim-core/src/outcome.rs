@@ -291,6 +291,22 @@ reasons! {
     // Servers
     NoQuorum true "no quorum"
     Election false "election"
+    PausedLeader false "paused leader"
+    NotBootstrapped false "not bootstrapped"
+    TooFewServers true "too few servers"
+    SeparateClusters true "separate Raft clusters"
+    FrozenDisk true "frozen disk"
+    SlowDisk true "slow disk"
+    BlockedRpc true "blocked RPC"
+    StaleAddress false "stale address"
+    Restoring false "snapshot restore"
+    DeadVoter false "dead voter"
+    StuckVoter true "dead voter, no cleanup"
+    PausedVoter false "paused voter"
+    NoKnownServer false "no known server"
+    NoRoute false "no path to datacenter"
+    FailingWrites false "failing writes"
+    HangingWrites false "hanging writes"
 
     // Services and locks
     DeadInstance false "dead instance"

@@ -235,15 +235,20 @@ impl<P: Program> World<P> {
         })
     }
 
-    /// Starts a disk write. Returns `true` if the disk has no fault, so that it takes no time.
-    fn write(&mut self, now: Time, slot: Slot, generation: u32) -> bool {
+    /// Returns the time that a write takes on a faulty disk. It is `Nanos::MAX` on a frozen one.
+    fn disk_latency(&self, slot: Slot) -> Option<Nanos> {
         let latencies = self.faults.iter().filter_map(|(_, slots, fault)| match fault {
             ProgramFault::Disk(latency) if slots.contains(slot) => {
                 Some(latency.unwrap_or(Nanos::MAX))
             }
             ProgramFault::Disk(_) | ProgramFault::Port(_) => None,
         });
-        match latencies.max() {
+        latencies.max()
+    }
+
+    /// Starts a disk write. Returns `true` if the disk has no fault, so that it takes no time.
+    fn write(&mut self, now: Time, slot: Slot, generation: u32) -> bool {
+        match self.disk_latency(slot) {
             None => return true,
             Some(Nanos::MAX) => self.frozen_writes.push((slot, generation)),
             Some(latency) => self.schedule(now + latency, Step::Written(slot, generation)),
@@ -316,6 +321,14 @@ impl<P: Program> Runtime<P> {
         Some(program)
     }
 
+    /// Returns the program that runs on a slot, to change it. The change takes effect with its next
+    /// input.
+    pub fn program_mut(&mut self, slot: Slot) -> Option<&mut P> {
+        let process = self.processes[Pid::program(slot).index()].as_mut()?;
+        let Code::Program(program) = &mut process.code else { return None };
+        Some(program)
+    }
+
     /// Returns the program that runs on a slot, unless it is paused.
     pub fn active(&self, slot: Slot) -> Option<&P> {
         self.program(slot)
@@ -329,8 +342,12 @@ impl<P: Program> Runtime<P> {
 
     /// Returns whether the network lets one slot call another, ignoring brief faults.
     pub fn can_call(&self, from: Slot, to: Slot) -> bool {
-        from == to
-            || !self.world.is_blocked(from, to) && self.world.net.can_communicate(from, to, false)
+        from == to || !self.world.is_blocked(from, to) && self.world.net.can_dial(from, to)
+    }
+
+    /// Returns the time that a write takes on a faulty disk. It is `Nanos::MAX` on a frozen one.
+    pub fn disk_latency(&self, slot: Slot) -> Option<Nanos> {
+        self.world.disk_latency(slot)
     }
 
     /// Starts the program that `create` returns.

@@ -41,6 +41,11 @@ impl Workload {
 }
 
 impl Agent {
+    /// Starts the write workload on an agent that does not run it yet.
+    pub const fn start_writing(&mut self, target: Datacenter, now: Time) {
+        (self.workload.target, self.workload.write_at) = (target, now);
+    }
+
     pub(super) fn wake_workload(&mut self, cx: &mut impl Context<Self>) {
         let now = cx.now();
         if self.workload.write_at <= now {

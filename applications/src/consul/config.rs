@@ -171,4 +171,14 @@ impl Config {
             retries_back_off: consul_since((1, 16, 0)),
         }
     }
+
+    /// Returns how many of a cluster's voters autopilot may remove at once.
+    pub fn removable(&self, voters: usize) -> usize {
+        let minority = match self.cleanup.filter(|_| self.cleanup_dead_servers) {
+            None => 0,
+            Some(Cleanup::FewerThanHalf) => (voters / 2).saturating_sub(1),
+            Some(Cleanup::Minority | Cleanup::OneByOne) => voters.saturating_sub(1) / 2,
+        };
+        minority.min(voters.saturating_sub(self.min_quorum as usize))
+    }
 }

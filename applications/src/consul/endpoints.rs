@@ -64,7 +64,7 @@ impl Agent {
             }
             _ if server.is_draining() => return Err(Error::NoLeader),
             (Operation::Write(to), _) if to != self.datacenter => {
-                return server.wan.route(to).map(Step::Forward).ok_or(Error::NoPath);
+                return server.wan.routes(to).next().map(Step::Forward).ok_or(Error::NoPath);
             }
             // A leader that has failed in gossip does not count, even while Raft follows it.
             (_, None) => {

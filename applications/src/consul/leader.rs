@@ -335,11 +335,7 @@ fn prune(
     // Each dead server, with whether the limit applies to it.
     let dead: Vec<(bool, Result<&Peer, ServerId>)> = stale.chain(failed).collect();
     let (voters, wanted) = (servers.voters().count(), dead.iter().filter(|dead| dead.0).count());
-    let minority = match cleanup {
-        Cleanup::FewerThanHalf => (voters / 2).saturating_sub(1),
-        Cleanup::Minority | Cleanup::OneByOne => voters.saturating_sub(1) / 2,
-    };
-    let limit = minority.min(voters.saturating_sub(config.min_quorum as usize));
+    let limit = config.removable(voters);
     let mut allowed = if wanted <= limit || by_id { limit } else { 0 };
     if wanted > allowed {
         cx.emit(Event::CleanupDenied);

@@ -35,6 +35,8 @@ pub use catalog::{Catalog, Command, Effect, EndReason, Listing, Node, Session};
 pub use config::{Cleanup, Config, Product, Version};
 pub use definitions::{Check, Definitions, Health, Lock, LockId, Service, ServiceId, ServiceState};
 pub use local::REAP_INTERVAL;
+pub use rpc::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
+pub use wan::FLOOD_INTERVAL;
 
 use wavetank_protocol::{
     NEVER, Nanos, Time,
@@ -54,6 +56,9 @@ use server::Server;
 
 /// The interval at which a writer starts writes. A write that takes longer is an outage.
 pub const WRITE_INTERVAL: Nanos = SECOND;
+
+/// The interval at which autopilot promotes and removes servers.
+pub const AUTOPILOT_INTERVAL: Nanos = leader::Leader::INTERVAL;
 
 /// The user event with which a new leader announces itself.
 const NEW_LEADER: &str = "consul:new-leader";
@@ -94,7 +99,7 @@ impl Peer {
     }
 
     /// Reads a member's tags. Returns `None` for a client, which has no `raft_vsn`.
-    fn parse(Member { name, address, status, tags, .. }: Member<'_>) -> Option<Self> {
+    pub fn parse(Member { name, address, status, tags, .. }: Member<'_>) -> Option<Self> {
         let tag = |key: &str| tags.iter().find(|tag| tag.0 == key).map(|tag| tag.1.as_str());
         tag("raft_vsn")?;
         let id = u64::from_str_radix(&tag("id")?.get(19..)?.replace('-', ""), 16).ok()?;
@@ -102,7 +107,8 @@ impl Peer {
         Some(Self { name, id: ServerId(id), address, status, datacenter, is_bootstrap })
     }
 
-    const fn is_alive(&self) -> bool {
+    /// Returns whether requests may be sent to the server.
+    pub const fn is_alive(&self) -> bool {
         matches!(self.status, Status::Alive | Status::Leaving)
     }
 }
@@ -422,6 +428,26 @@ impl Agent {
     /// Returns the servers that the agent knows from gossip.
     pub fn peers(&self) -> &[Peer] {
         &self.peers
+    }
+
+    /// Returns whether the agent would send requests to the server at an address.
+    pub fn knows(&self, server: AddressId) -> bool {
+        self.router.knows(server)
+    }
+
+    /// Returns whether this server would send requests for another datacenter to an address.
+    pub fn has_route(&self, datacenter: Datacenter, address: AddressId) -> bool {
+        self.server.as_ref().is_some_and(|s| s.wan.routes(datacenter).any(|route| route == address))
+    }
+
+    /// Returns the address at which this server's Raft calls another server.
+    pub fn raft_address(&self, to: raft::Server) -> AddressId {
+        server::address(if self.config.dials_by_id { &self.peers } else { &[] }, to)
+    }
+
+    /// Returns whether this agent is a server that accepts requests.
+    pub fn serves(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| !server.is_draining())
     }
 
     /// Returns whether this agent is the leader and autopilot finds all servers healthy.

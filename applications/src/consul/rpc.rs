@@ -19,9 +19,9 @@ use crate::{
 };
 
 /// yamux's `KeepAliveInterval`.
-const KEEP_ALIVE_INTERVAL: Nanos = 30 * SECOND;
+pub const KEEP_ALIVE_INTERVAL: Nanos = 30 * SECOND;
 /// yamux's `ConnectionWriteTimeout`, which equals the dial timeout.
-const KEEP_ALIVE_TIMEOUT: Nanos = 10 * SECOND;
+pub const KEEP_ALIVE_TIMEOUT: Nanos = 10 * SECOND;
 /// `clientRPCConnMaxIdle`: a connection is closed after this long without calls.
 const MAX_IDLE: Nanos = 127 * SECOND;
 /// `JitterFraction`: the wait before a retry is at most this part of `rpc_hold_timeout`.

@@ -59,9 +59,7 @@ impl<C: Context<Agent>> raft::Io for RaftIo<'_, C> {
         request: raft::Request,
         timeout: Nanos,
     ) {
-        let peer = self.peers.iter().rfind(|peer| peer.id == to.id && peer.is_alive());
-        let address = peer.map_or(to.address, |peer| peer.address);
-        self.cx.call(address, Token::Raft(token), Request::Raft(request), timeout);
+        self.cx.call(address(self.peers, to), Token::Raft(token), Request::Raft(request), timeout);
     }
 
     fn reply(&mut self, call: CallId, response: raft::Response) {
@@ -404,6 +402,12 @@ impl Server {
         self.exit_at = NEVER;
         (Phase::Exiting, NEVER)
     }
+}
+
+/// Returns a server's address in gossip if it is among `peers`, and otherwise its configured one.
+pub(super) fn address(peers: &[Peer], server: raft::Server) -> AddressId {
+    let peer = peers.iter().rfind(|peer| peer.id == server.id && peer.is_alive());
+    peer.map_or(server.address, |peer| peer.address)
 }
 
 /// Returns the configuration in which all these servers vote.

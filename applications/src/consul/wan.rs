@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// `SerfFloodInterval`.
-const FLOOD_INTERVAL: Nanos = MINUTE;
+pub const FLOOD_INTERVAL: Nanos = MINUTE;
 
 /// The servers of all datacenters, as one server knows them.
 #[derive(Debug)]
@@ -86,10 +86,11 @@ impl Wan {
         }
     }
 
-    /// Returns the server that gets the requests for a datacenter.
-    pub fn route(&self, datacenter: Datacenter) -> Option<AddressId> {
-        let is_route = |peer: &&Peer| peer.datacenter == datacenter && peer.status != Status::Left;
-        self.members.iter().find(is_route).map(|peer| peer.address)
+    /// Iterates over the servers of a datacenter. The first one gets its requests.
+    pub fn routes(&self, datacenter: Datacenter) -> impl Iterator<Item = AddressId> {
+        let is_route =
+            move |peer: &&Peer| peer.datacenter == datacenter && peer.status != Status::Left;
+        self.members.iter().filter(is_route).map(|peer| peer.address)
     }
 
     /// Moves the server at an address to the back, after a request to it failed.

@@ -151,7 +151,7 @@ impl Simulation<'_> {
         let attributes = world.interner.attributes(attributes);
         let tags = world.delegates.serf.payloads.tags(attributes.meta);
         let member = Member { pool, name, address: attributes.address, status, tags };
-        programs.runtime.member_changed(&self.lan.kernel, slot, member);
+        programs.member_changed(&self.lan.kernel, slot, member);
         self.report_program_events();
     }
 

@@ -5,17 +5,22 @@
 //! others would only gossip.
 
 mod apps;
+mod check;
+mod clients;
 mod dns;
+mod health;
 mod locks;
 mod log;
 mod measures;
+mod quorum;
+mod servers;
 mod wan;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use wavetank_applications::{
     consul::{self, Agent, Catalog, Config, Control, Definitions, Event, Peer, Product, Start},
-    program::{Input, PoolKind},
+    program::{Input, Member, PoolKind},
     raft::{self, Configuration, Raft, ServerId, Storage},
 };
 use wavetank_protocol::{
@@ -35,7 +40,9 @@ use crate::{
     watch::AgentState,
 };
 use apps::Apps;
+use health::{Health, Stale};
 use measures::AgentMeasures;
+use quorum::State;
 
 /// The values of the `raft.role` curve, in order from 0.
 pub const ROLES: [&str; 5] = ["down", "non-voter", "follower", "candidate", "leader"];
@@ -58,13 +65,30 @@ struct DataDirectory {
     started: Time,
 }
 
-/// A datacenter's name and servers.
+/// A datacenter's name and nodes.
 #[derive(Debug)]
 struct Datacenter {
     name: String,
     servers: Vec<Slot>,
     /// The number of nodes that it starts with.
     size: u32,
+    /// The nodes that use the servers. These include the servers if it starts without clients.
+    clients: SlotSet,
+    /// The index of the datacenter that they write to.
+    target: usize,
+    /// The lowest `bootstrap_expect` with which a server can form a cluster.
+    expect: u32,
+}
+
+impl Datacenter {
+    fn running<'a>(&self, state: State<'a>) -> Vec<quorum::Server<'a>> {
+        self.servers.iter().filter_map(|slot| state.server(*slot)).collect()
+    }
+
+    /// Returns the number of servers in the datacenter that has the most.
+    fn most_servers(all: &[Self]) -> usize {
+        all.iter().map(|datacenter| datacenter.servers.len()).max().unwrap_or(0)
+    }
 }
 
 /// All agents of a run.
@@ -75,17 +99,15 @@ pub struct Agents {
     config: Config,
     keys: RngKeys,
     directories: BTreeMap<Slot, DataDirectory>,
-    datacenters: Vec<Datacenter>,
+    datacenters: Arc<[Datacenter]>,
     /// The index of each slot's datacenter.
     homes: Vec<u16>,
     /// Each slot's node ID.
     ids: Vec<ServerId>,
-    writers: SlotSet,
-    /// The index of the datacenter that all writers write to, if it is not their own.
-    write_to: Option<u16>,
     /// The Nomad clients that run from the start.
     registered: Vec<Slot>,
     measures: AgentMeasures,
+    health: Health,
     definitions: Arc<Definitions>,
     apps: Option<Apps>,
     /// For traces: the number of servers that each node can call, and the nodes that it cannot reach.
@@ -126,14 +148,28 @@ impl Agents {
             let candidates = if clients.is_empty() { &servers } else { &clients };
             writers.extend(spread_evenly(candidates, settings.writers));
             let name = cluster.datacenters.get(index).map_or("dc1", String::as_str).to_owned();
-            datacenters.push(Datacenter { name, servers, size: count + clients.len() as u32 });
+            let is_client = |slot: &Slot| clients.is_empty() || !slots.contains(*slot);
+            let expects = servers.iter().map(|slot| directories[slot].expect);
+            datacenters.push(Datacenter {
+                name,
+                size: count + clients.len() as u32,
+                clients: SlotSet::from_slots(
+                    cluster.all_slots().filter(is_local).filter(is_client),
+                ),
+                target: settings.write_to.map_or(index, usize::from),
+                expect: expects.filter(|expect| *expect > 0).min().unwrap_or(u32::MAX),
+                servers,
+            });
         }
+        writers.sort_unstable();
+        let datacenters = datacenters.into();
         Some(Self {
             runtime: Runtime::new(plan, keys),
             config: *config,
             keys,
             directories,
             measures: AgentMeasures::new(plan, slots, config.product),
+            health: Health::new(plan, settings, &datacenters, &writers),
             definitions: Arc::clone(&settings.applications.definitions),
             apps: Apps::new(plan, settings),
             reported_reach: BTreeMap::new(),
@@ -141,15 +177,18 @@ impl Agents {
             datacenters,
             ids: cluster.all_slots().map(|slot| ServerId(slot.into())).collect(),
             homes,
-            writers: SlotSet::from_slots(writers),
-            write_to: settings.write_to,
             registered: if config.product == Product::Nomad { clients } else { Vec::new() },
             events: Vec::new(),
         })
     }
 
+    /// Returns the index of a slot's datacenter.
+    fn home(&self, slot: Slot) -> usize {
+        self.homes[slot.index()].into()
+    }
+
     fn datacenter_of(&self, slot: Slot) -> &Datacenter {
-        &self.datacenters[usize::from(self.homes[slot.index()])]
+        &self.datacenters[self.home(slot)]
     }
 
     /// Returns whether a slot runs a server.
@@ -242,9 +281,9 @@ impl Agents {
             let voters = Configuration(servers.iter().map(|s| self.server(hosts, *s)).collect());
             let leader = voters.0.get(rng.below(servers.len() as u32) as usize);
             let converged = leader.map(|leader| (voters.clone(), *leader));
-            let peers = self.peers(hosts, servers.into_iter());
+            let peers = Arc::new(self.peers(hosts, servers.into_iter()));
             for &slot in slots {
-                if usize::from(self.homes[slot.index()]) == index {
+                if self.home(slot) == index {
                     self.start_with(hosts, slot, &peers, converged.clone());
                 }
             }
@@ -259,7 +298,7 @@ impl Agents {
     pub fn start(&mut self, hosts: &dyn Hosts, slot: Slot) {
         // A Nomad client has the servers' addresses in its configuration.
         let configured = self.directories.keys().copied().filter(|_| !self.is_gossip_member(slot));
-        let peers = self.peers(hosts, configured);
+        let peers = Arc::new(self.peers(hosts, configured));
         self.start_with(hosts, slot, &peers, None);
     }
 
@@ -274,13 +313,24 @@ impl Agents {
         &mut self,
         hosts: &dyn Hosts,
         slot: Slot,
+        peers: &Arc<Vec<Peer>>,
+        converged: Option<(Configuration, raft::Server)>,
+    ) {
+        self.health.started(self.home(slot), slot, peers, hosts.now());
+        let writes = self.health.clients.is_writer(slot);
+        if writes || self.is_server(slot) || !self.is_gossip_member(slot) || self.apps.is_some() {
+            self.start_agent(hosts, slot, peers, converged);
+        }
+        self.changed(hosts, slot);
+    }
+
+    fn start_agent(
+        &mut self,
+        hosts: &dyn Hosts,
+        slot: Slot,
         peers: &[Peer],
         converged: Option<(Configuration, raft::Server)>,
     ) {
-        let writes = self.writers.contains(slot);
-        if !writes && !self.is_server(slot) && self.is_gossip_member(slot) && self.apps.is_none() {
-            return;
-        }
         let listed =
             self.directories.get_mut(&slot).and_then(|directory| directory.peers_file.take());
         let listed =
@@ -293,10 +343,9 @@ impl Agents {
             std::mem::take(&mut directory.storage)
         });
         let clients = self.registered.iter().filter(|_| storage.is_some());
-        let named =
-            |index: u16| consul::Datacenter::named(&self.datacenters[usize::from(index)].name);
-        let home = self.homes[slot.index()];
-        let target = writes.then(|| self.write_to.unwrap_or(home));
+        let named = |index: usize| consul::Datacenter::named(&self.datacenters[index].name);
+        let home = self.home(slot);
+        let target = self.health.clients.is_writer(slot).then_some(self.datacenters[home].target);
         let start = Start {
             datacenter: named(home),
             wan: if storage.is_some() {
@@ -320,7 +369,7 @@ impl Agents {
                 .collect(),
             members: self.datacenter_of(slot).size,
         };
-        self.measures.started(slot, start.name, target, hosts.now());
+        self.measures.started(start.name);
         let mut config = self.config;
         config.bootstrap_expect = self.directories.get(&slot).map_or(0, |own| own.expect);
         config.raft.needs_peers &= config.bootstrap_expect != 1;
@@ -330,11 +379,50 @@ impl Agents {
         }
     }
 
+    /// Updates the checks after a change of one node.
+    fn changed(&mut self, hosts: &dyn Hosts, slot: Slot) {
+        if self.is_server(slot) {
+            self.health.invalidate(Stale::Servers);
+        }
+        let (home, state) =
+            (self.home(slot), State { runtime: &self.runtime, hosts, config: &self.config });
+        self.health.clients.update(state, home, slot);
+    }
+
+    /// Lets a running client take over from a writer that has stopped in a datacenter.
+    fn replace_writer(&mut self, hosts: &dyn Hosts, home: usize) {
+        let datacenter = &self.datacenters[home];
+        let target = consul::Datacenter::named(&self.datacenters[datacenter.target].name);
+        let Some((slot, peers)) = self.health.clients.replace_writer(home, datacenter, hosts.now())
+        else {
+            return;
+        };
+        match self.runtime.program_mut(slot) {
+            Some(agent) => {
+                agent.start_writing(target, hosts.now());
+                self.runtime.deliver(hosts, slot, Input::Wake);
+            }
+            None => self.start_agent(hosts, slot, &peers, None),
+        }
+    }
+
+    /// Tells the agent on a slot about a change in one of its gossip pools.
+    pub fn member_changed(&mut self, hosts: &dyn Hosts, slot: Slot, member: Member<'_>) {
+        self.runtime.member_changed(hosts, slot, member);
+        if let Some(server) = Peer::parse(member) {
+            if !self.is_server(slot) {
+                self.health.clients.learned(slot, server);
+            }
+            self.changed(hosts, slot);
+        }
+    }
+
     /// Stops the agent on a slot and keeps its data directory.
     pub fn stop(&mut self, hosts: &dyn Hosts, slot: Slot, kind: CrashKind) {
         if let Some(apps) = &mut self.apps {
             apps.stopped(&mut self.runtime, slot, kind, hosts.now());
         }
+        self.health.clients.stopped(self.home(slot), slot, hosts.now());
         let Some(agent) = self.runtime.stop(hosts, slot, kind) else { return };
         if let (Some(storage), Some(directory)) =
             (agent.into_storage(), self.directories.get_mut(&slot))
@@ -343,11 +431,13 @@ impl Agents {
         }
         self.measures.stopped(slot, hosts.host(slot).member(), hosts.now());
         self.measures.update(&self.runtime, slot, hosts.now());
+        self.changed(hosts, slot);
+        self.replace_writer(hosts, self.home(slot));
     }
 
     /// Pauses or resumes the agent on a slot.
     pub fn set_paused(&mut self, hosts: &dyn Hosts, slot: Slot, is_paused: bool) {
-        self.measures.set_paused(slot, is_paused, hosts.now());
+        self.health.clients.set_paused(self.home(slot), slot, is_paused, hosts.now());
         let (from, to) = if is_paused {
             (AgentState::Up, AgentState::Paused)
         } else {
@@ -361,6 +451,8 @@ impl Agents {
         } else {
             self.runtime.resume(hosts, slot);
         }
+        self.changed(hosts, slot);
+        self.replace_writer(hosts, self.home(slot));
         self.observe(hosts);
         self.measures.update(&self.runtime, slot, hosts.now());
     }
@@ -375,6 +467,7 @@ impl Agents {
         if let Some(apps) = &mut self.apps {
             apps.set_agent(&self.runtime, slot, AgentState::Down, hosts.now());
         }
+        self.health.clients.set_state(self.home(slot), slot, AgentState::Down, hosts.now());
         self.runtime.deliver(hosts, slot, Input::Leave);
     }
 
@@ -385,8 +478,9 @@ impl Agents {
         }
     }
 
-    /// Updates the metrics after a partition or a firewall rule has started or ended.
+    /// Updates the metrics after a partition, a firewall rule or a disk fault has started or ended.
     pub fn network_changed(&mut self, now: Time) {
+        self.health.invalidate(Stale::Everything);
         if let Some(apps) = &mut self.apps {
             apps.changed(&self.runtime, None, now);
         }
@@ -395,6 +489,7 @@ impl Agents {
     /// Tells the agent on a slot that its member has left a pool.
     pub fn left(&mut self, hosts: &dyn Hosts, slot: Slot, pool: PoolKind) {
         self.runtime.deliver(hosts, slot, Input::Left(pool));
+        self.changed(hosts, slot);
     }
 
     /// Passes the agents' new events to the metrics and adds them to [`Self::events`].
@@ -402,13 +497,21 @@ impl Agents {
         let (first, now) = (self.events.len(), hosts.now());
         self.runtime.drain_events(&mut self.events);
         let routine = self.events.extract_if(first.., |(slot, event)| {
+            let home = usize::from(self.homes[slot.index()]);
             self.measures.event(&self.runtime, *slot, event, now);
+            self.health.event(home, *slot, event);
+            if matches!(event, Event::WriteStarted | Event::WriteEnded(_))
+                && let Some(began) = self.health.clients.write_event(*slot, event, now)
+            {
+                self.measures.written(self.datacenters[home].target, began, now);
+            }
             self.apps.as_mut().is_some_and(|apps| {
-                let downtime = self.measures.downtime(self.homes[slot.index()], now);
+                let downtime = self.health.servers.downtime(home, now);
                 !apps.event(&self.runtime, *slot, event, now, downtime)
             })
         });
         routine.for_each(drop);
+        self.health.refresh(State { runtime: &self.runtime, hosts, config: &self.config });
     }
 
     /// Returns the catalog that a slot reads: its own if it is a server, and otherwise that of its
@@ -495,6 +598,7 @@ impl Agents {
     /// Ends the run and returns the state of the metrics, which includes the WAN pool's outcome.
     pub fn into_measures(mut self, wan: Option<Outcome>) -> Box<dyn Measures> {
         (self.measures.wan, self.measures.apps) = (wan, self.apps);
+        self.measures.health = Some(self.health);
         Box::new(self.measures)
     }
 }

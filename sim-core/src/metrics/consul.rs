@@ -14,10 +14,10 @@ metrics! {
     LEADER_ELECTION_TIME "leader.election_time" {
         Trend Nanoseconds Leadership Lower [Median] [] None
         Symptom(Unlisted "Election time" "failed election" "never elected a leader")
-        "election time" "time from losing a leader until a server is elected" }
+        "election time" "time from losing a leader until a leader can commit again" }
     LEADER_DOWNTIME "leader.downtime" { Trend Nanoseconds Leadership Lower [Median] [] None
         Symptom(Unlisted "Time without leader" "leaderless run" "ended without a leader")
-        "leaderless time" "total time in a run without a leader, in the worst datacenter" }
+        "leaderless time" "total time in a run without a working leader, in the worst datacenter" }
     CLIENTS_DETECTION "clients.detection" { Trend Nanoseconds ClientDetection Lower [Median] [] None
         Symptom(Unlisted "Client detection" "undetected client" "never marked down")
         "client detection time" "time from stopping a Nomad client until it is marked down" }

@@ -322,6 +322,13 @@ impl Net {
         !loses_all(a, b) && !loses_all(b, a) && (by_udp || can_dial(a, b) || can_dial(b, a))
     }
 
+    /// Returns whether a slot can open a TCP connection to another and use it, ignoring brief
+    /// conditions.
+    pub fn can_dial(&self, from: Slot, to: Slot) -> bool {
+        self.conditions.iter().all(|c| c.is_brief || c.allows_stream(from, to))
+            && self.can_communicate(from, to, false)
+    }
+
     /// Returns `false` if [`Self::can_communicate`] is true for all pairs of slots.
     pub fn may_partition(&self) -> bool {
         self.has_dead_link() || self.partitioning().next().is_some()

@@ -385,7 +385,8 @@ fn bug_report_a_higher_raft_multiplier_tolerates_stalls() {
 #[test]
 fn bug_report_a_leader_with_a_frozen_disk_stays_leader() {
     let runs = three("consul 1.20.2", "", "2m", &["at: 5s, disk: leader"]);
-    assert_eq!((runs.disrupted(), runs.sorted("writes.outage")[0]), (0.0, f64::INFINITY));
+    assert_eq!(runs.fraction(|run| count(run, "leader.terms") == 0), 1.0);
+    assert_eq!(runs.sorted("writes.outage")[0], f64::INFINITY);
 }
 
 /// hashicorp/consul#9609: the leader compacts its log faster than a follower restores a snapshot.

@@ -21,9 +21,8 @@ use crate::{
         seen::Seen,
     },
     trace::{
-        Body, Caller, ClientDown, DnsFailed, FaultEnded, KeepAliveFailed, LeaderStatus, LineType,
-        RaftView, RpcRoute, Started, Stopped, SyncFailed, WriteFailed, WriteStarted,
-        WriteSucceeded,
+        Body, Caller, ClientDown, DnsFailed, KeepAliveFailed, LeaderStatus, LineType, RaftView,
+        RpcRoute, Started, Stopped, SyncFailed, WriteFailed, WriteStarted, WriteSucceeded,
     },
 };
 
@@ -221,7 +220,7 @@ impl<'s> Requests<'s> {
     }
 
     /// Returns the fault of the leader's disk, or of so many voters that the rest are no quorum.
-    fn commit(&self, at: Nanos) -> Option<Blame> {
+    pub fn commit(&self, at: Nanos) -> Option<Blame> {
         let all = self.all;
         let leader = all.leader(self.target, at).filter(|_| self.need == Need::Commit)?;
         let disk = |slot| all.disk(slot, at, WRITE_INTERVAL / 10);
@@ -249,16 +248,8 @@ pub(super) fn write_outage(
 ) -> Option<Blame> {
     let (run, from) = (all.run, problem.from_ns);
     let until = problem.until_ns.unwrap_or(run.end);
-    // An outage begins with a write, unless the writer was paused or stopped then.
-    let is_writer = |l: &Seen<'_>| run.at::<WriteStarted>(l.slot, 0..=until).next().is_some();
-    let mut starts = [WriteStarted::TAG, FaultEnded::TAG, Stopped::TAG]
-        .into_iter()
-        .flat_map(|tag| run.tagged(tag, None, from..=from));
-    let start = starts.find(is_writer)?;
-    let writer = start.slot;
-    steps.extend(
-        matches!(start.fields, Body::WriteStarted(_)).then(|| start.step("Starts a write")),
-    );
+    let writer = run.slot(&problem.subject)?;
+    steps.extend(run.at::<WriteStarted>(writer, from..=from).map(|l| l.step("Starts a write")));
     let mut failures: Vec<_> = run.at::<WriteFailed>(writer, from..=until).collect();
     failures.dedup_by(|a, b| a.error == b.error);
     steps.extend(
@@ -269,7 +260,9 @@ pub(super) fn write_outage(
     writes.target = all.settings.write_to.unwrap_or(writes.target);
     // A refused write fails at once, and the writer then waits for its next turn.
     let is_brief = until - from <= 2 * WRITE_INTERVAL;
-    writes.during(from, until).or_else(|| writes.obstacle(from).filter(|_| is_brief))
+    let fault = writes.during(from, until).or_else(|| writes.obstacle(from).filter(|_| is_brief));
+    // A client that does not write has no requests to follow.
+    fault.or_else(|| prevailing(from, until, |at| writes.commit(at)))
 }
 
 /// Explains why Nomad marked a running client as down.

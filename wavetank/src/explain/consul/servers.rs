@@ -11,6 +11,7 @@ use super::{
     BLOCKED_RPC, BOOTSTRAP, CRASHED_LEADER, DISK, FROZEN_LEADER, HIGHER_TERM, ISOLATED_LEADER,
     LOST_QUORUM, NEW_ADDRESSES, NO_PEERS, NO_TRANSFER, NON_VOTER, WIPED, is_about, moments,
     prevailing,
+    requests::{Need, Requests},
 };
 use crate::{
     explain::{
@@ -373,5 +374,10 @@ pub(super) fn election(all: &Servers<'_>, problem: &Problem, _: &mut Vec<Step>) 
         let change = all.leaders[usize::from(*home)].iter().rfind(|change| change.0 <= last);
         change.filter(|c| c.1.is_none()).map_or(Nanos::MAX, |c| c.0.abs_diff(problem.from_ns))
     };
-    all.leaderless((0..).take(all.leaders.len()).min_by_key(distance)?, last)
+    let homes = (0..).take(all.leaders.len());
+    // A server can stay the leader although it cannot commit.
+    let stalled =
+        |home| Requests::new(all, all.leader(home, last)?, Need::Commit, true).commit(last);
+    all.leaderless(homes.clone().min_by_key(distance)?, last)
+        .or_else(|| homes.clone().find_map(stalled))
 }

@@ -1,0 +1,116 @@
+//! Keeps the checks of servers and clients up to date.
+//!
+//! Changes only mark the checks as stale. [`Health::refresh`] evaluates them once the agents have
+//! reacted, so routine events such as commits cost nothing.
+
+use std::sync::Arc;
+
+use wavetank_applications::{
+    consul::{self, Event, Peer},
+    raft,
+};
+use wavetank_protocol::Time;
+
+use super::{Datacenter, check::Deadlines, clients::Clients, quorum::State, servers::Servers};
+use crate::{
+    Slot,
+    observe::ClusterRef,
+    outcome::Outcome,
+    plan::{self, Plan},
+};
+
+/// What must be evaluated again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stale {
+    Nothing,
+    /// The servers, and the clients whose gateways turn out to have changed.
+    Servers,
+    /// The servers and all clients, because the network has changed.
+    Everything,
+}
+
+/// The checks of a run's servers and clients.
+#[derive(Debug)]
+pub(super) struct Health {
+    datacenters: Arc<[Datacenter]>,
+    pub servers: Servers,
+    pub clients: Clients,
+    stale: Stale,
+}
+
+impl Health {
+    /// Creates the checks. `writers` are the first writers, in slot order.
+    pub fn new(
+        plan: &Plan,
+        settings: &plan::Servers,
+        datacenters: &Arc<[Datacenter]>,
+        writers: &[Slot],
+    ) -> Self {
+        let (deadlines, slots) = (Deadlines::new(plan, settings), plan.cluster.slots() as usize);
+        let patience = settings.config.rpc_hold_timeout;
+        Self {
+            servers: Servers::new(datacenters, &settings.config, deadlines),
+            clients: Clients::new(datacenters, slots, writers, patience, deadlines),
+            datacenters: Arc::clone(datacenters),
+            stale: Stale::Nothing,
+        }
+    }
+
+    pub fn invalidate(&mut self, stale: Stale) {
+        self.stale = self.stale.max(stale);
+    }
+
+    /// Records a new process and the servers that it knows.
+    pub fn started(&mut self, home: usize, slot: Slot, known: &Arc<Vec<Peer>>, now: Time) {
+        for needed in [home, self.datacenters[home].target] {
+            if self.servers.started(needed) {
+                self.invalidate(Stale::Servers);
+            }
+        }
+        self.clients.started(home, slot, known, now);
+    }
+
+    /// Notes an agent's event if it can change the state of the servers.
+    pub fn event(&mut self, home: usize, slot: Slot, event: &Event) {
+        match *event {
+            Event::Raft(raft::Event::Committed(_) | raft::Event::RefusedVote(_)) => {}
+            Event::Raft(raft::Event::LeaseExpired(since)) => {
+                self.servers.lease_expired(home, slot, since);
+            }
+            Event::Raft(_) | Event::Bootstrapped => self.invalidate(Stale::Servers),
+            _ => {}
+        }
+    }
+
+    /// Evaluates the stale checks.
+    #[inline]
+    pub fn refresh(&mut self, state: State<'_>) {
+        if self.stale != Stale::Nothing {
+            self.evaluate(state);
+        }
+    }
+
+    fn evaluate(&mut self, state: State<'_>) {
+        let stale = std::mem::replace(&mut self.stale, Stale::Nothing);
+        let gateways = self.servers.update(state, &self.datacenters);
+        for (home, datacenter) in self.datacenters.iter().enumerate() {
+            let target = consul::Datacenter::named(&self.datacenters[datacenter.target].name);
+            let own = gateways[datacenter.target].as_ref().map(|gateways| {
+                if datacenter.target == home {
+                    return gateways.clone();
+                }
+                state.relays(&datacenter.running(state), target, gateways)
+            });
+            let is_rerouted = self.clients.route(home, own, gateways[home].is_some());
+            if is_rerouted || stale == Stale::Everything {
+                datacenter.clients.iter().for_each(|slot| self.clients.update(state, home, slot));
+            }
+        }
+    }
+
+    /// Ends the run, and adds the problems and metrics to its outcome.
+    pub fn finish(&mut self, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
+        self.clients.finish(&self.datacenters, &self.servers, cluster, outcome);
+        self.servers.finish(&self.datacenters, cluster, outcome);
+    }
+}

@@ -310,6 +310,11 @@ reasons! {
 
     // Services and locks
     DeadInstance false "dead instance"
+    UnreachableInstance false "unreachable instance"
+    MissingInstance false "missing instance"
+    NoAnswer false "no answer"
+    NoServer true "no reachable server"
+    NoHolder false "no holder"
 
     // Ring, Alertmanager and Docker
     NotSynced false "not synced"

@@ -403,6 +403,20 @@ impl<P: Program> Runtime<P> {
         self.handle(hosts, Pid::application(slot), Input::Control(control));
     }
 
+    /// Changes a slot's application directly, if one runs.
+    pub fn change_application(
+        &mut self,
+        hosts: &dyn Hosts,
+        slot: Slot,
+        change: impl FnOnce(&mut P::Application, &mut ProcessContext<'_, P>),
+    ) {
+        self.run(hosts, Pid::application(slot), |code, cx| {
+            if let Code::Application(application) = code {
+                change(application, cx);
+            }
+        });
+    }
+
     /// Stops a slot's program and returns it. If the host stays up, it resets the calls that the
     /// program has not answered.
     pub fn stop(&mut self, hosts: &dyn Hosts, slot: Slot, kind: CrashKind) -> Option<P> {
@@ -480,13 +494,23 @@ impl<P: Program> Runtime<P> {
     }
 
     fn handle(&mut self, hosts: &dyn Hosts, pid: Pid, input: Input<'_, P>) {
+        self.run(hosts, pid, |code, cx| match code {
+            Code::Program(program) => program.handle(cx, input),
+            Code::Application(application) => application.handle(cx, input),
+        });
+    }
+
+    /// Runs a process's code, and then schedules its next wake.
+    fn run(
+        &mut self,
+        hosts: &dyn Hosts,
+        pid: Pid,
+        run: impl FnOnce(&mut Code<P>, &mut ProcessContext<'_, P>),
+    ) {
         let Some(process) = &mut self.processes[pid.index()] else { return };
         let me = (pid, process.generation);
         let mut cx = ProcessContext { me, hosts, rng: &mut process.rng, world: &mut self.world };
-        match &mut process.code {
-            Code::Program(program) => program.handle(&mut cx, input),
-            Code::Application(application) => application.handle(&mut cx, input),
-        }
+        run(&mut process.code, &mut cx);
         let wake = process.code.next_wake().max(hosts.now());
         if wake < process.scheduled_wake {
             process.scheduled_wake = wake;

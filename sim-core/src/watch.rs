@@ -260,6 +260,11 @@ pub enum Record {
     /// The agent can now call `reachable` of its datacenter's `servers`. For a resolver, `unreachable`
     /// lists the nodes that it is partitioned from.
     Reach { reachable: usize, servers: usize, unreachable: Vec<Slot> },
+    /// Whether the lock contender can call a server that can reach the leader.
+    LeaderReach(bool),
+    /// The leader of the node's datacenter has changed, or the servers that can reach it have. Agents
+    /// may need this long to get over such a change.
+    ServersChanged(Nanos),
     /// The agent has a new state.
     Agent(AgentState),
     /// The node's instance of a service has a new state.

@@ -198,21 +198,25 @@ pub struct Application {
 }
 
 impl Application {
-    /// Starts the applications. `queries` is `None` if the node makes no DNS queries, and otherwise
-    /// says whether they are probes, which do not affect the agent's choice of server.
-    pub fn new(
-        cx: &mut impl Context<Agent>,
-        node: MemberId,
-        definitions: Arc<Definitions>,
-        queries: Option<bool>,
-    ) -> Self {
-        let services = definitions.services.iter().filter(|_| queries.is_some());
+    /// Starts the applications, which neither query DNS nor contend for a lock yet.
+    pub fn new(node: MemberId, definitions: Arc<Definitions>) -> Self {
+        let (queries, contenders) = (Vec::new(), BTreeMap::new());
+        Self { node, definitions, queries, is_probe: false, contenders }
+    }
+
+    /// Starts to query DNS. The queries of a probe do not affect the agent's choice of server.
+    pub fn start_queries(&mut self, cx: &mut impl Context<Agent>, is_probe: bool) {
+        let Definitions { services, query_interval, .. } = &*self.definitions;
         // Only a resolver that has run since before the start has cached answers.
         let cached = if cx.now() == Time::ZERO { Nanos::MAX } else { 0 };
-        let pauses = services.map(|s| s.dns_ttl.min(cached).max(definitions.query_interval));
-        let first = pauses.map(|pause| cx.now() + cx.random(pause));
-        let (is_probe, queries) = (queries == Some(true), first.collect());
-        Self { node, definitions, queries, is_probe, contenders: BTreeMap::new() }
+        let pauses = services.iter().map(|s| s.dns_ttl.min(cached).max(*query_interval));
+        self.queries = pauses.map(|pause| cx.now() + cx.random(pause)).collect();
+        self.is_probe = is_probe;
+    }
+
+    /// Stops querying DNS.
+    pub fn stop_queries(&mut self) {
+        self.queries.clear();
     }
 
     fn resolved(
@@ -227,9 +231,10 @@ impl Application {
             _ => Err(Error::Connection),
         });
         // An empty answer is NXDOMAIN, whose SOA record forbids caching.
-        if listing.as_ref().is_ok_and(|listing| !listing.is_empty()) {
+        if listing.as_ref().is_ok_and(|listing| !listing.is_empty())
+            && let Some(next) = self.queries.get_mut(usize::from(id))
+        {
             let expires = cx.now() + self.definitions.services[usize::from(id)].dns_ttl;
-            let next = &mut self.queries[usize::from(id)];
             *next = expires.max(*next);
         }
         cx.emit(Event::Resolved(id, sent, listing));

@@ -209,6 +209,11 @@ impl Local {
         })
     }
 
+    /// Returns the longest wait for a periodic full sync and then for its retry.
+    pub const fn longest_wait(&self) -> Nanos {
+        (SYNC_INTERVAL + RETRY_INTERVAL) * (1 + self.scale)
+    }
+
     /// While it waits for a triggered sync, the real loop handles nothing else.
     fn full_sync_at(&self) -> Time {
         if self.trigger == NEVER { self.timer } else { self.trigger }

@@ -425,6 +425,12 @@ impl Agent {
         self.server.as_ref().map(|server| &server.registry.catalog)
     }
 
+    /// Returns the longest time from a failed push until anti-entropy has started a full sync and
+    /// retried it once.
+    pub const fn longest_sync_wait(&self) -> Nanos {
+        self.local.longest_wait()
+    }
+
     /// Returns the servers that the agent knows from gossip.
     pub fn peers(&self) -> &[Peer] {
         &self.peers

@@ -13,6 +13,7 @@ use wavetank_applications::{
         ServiceId, ServiceState,
     },
     program::Input,
+    raft,
 };
 use wavetank_protocol::{
     Nanos, Time,
@@ -20,13 +21,17 @@ use wavetank_protocol::{
     time::{MILLISECOND, SECOND},
 };
 
-use super::{dns::DnsMeasures, locks::LockMeasures, spread_evenly};
+use super::{
+    answers::DnsCheck, check::Deadlines, dns::DnsMeasures, locks::LockMeasures, servers,
+    serving::Datacenter, spread_evenly,
+};
 use crate::{
     Slot,
     expectation::Deadline,
+    health::{Failure, Periods},
     metrics::Metric,
-    outcome::{Incident, Outcome, Sample},
-    plan::{Applications, CrashKind, Plan, Servers, SlotSet},
+    outcome::{Incident, Outcome, Reason, Sample},
+    plan::{Applications, CrashKind, Plan, Servers},
     runtime::{Hosts, Runtime},
     watch::{AgentState, Record},
 };
@@ -62,6 +67,9 @@ pub(super) struct NodeTruth {
     pub home: u16,
     pub agent: AgentState,
     pub services: BTreeMap<ServiceId, ServiceState>,
+    /// For a lock contender, once the servers have started: whether it can call a server that can
+    /// reach the leader.
+    pub reaches_leader: Option<bool>,
 }
 
 /// The true state of all nodes and services.
@@ -69,8 +77,7 @@ pub(super) struct NodeTruth {
 pub(super) struct Truth {
     pub definitions: Arc<Definitions>,
     pub nodes: Vec<NodeTruth>,
-    /// The servers of each datacenter.
-    servers: Vec<Vec<Slot>>,
+    pub datacenters: Vec<Datacenter>,
     /// The time within which gossip should detect a failed node, given the agents so far.
     pub detection: Nanos,
 }
@@ -80,9 +87,13 @@ impl Truth {
         &self.nodes[slot.index()]
     }
 
+    pub fn datacenter(&self, slot: Slot) -> &Datacenter {
+        &self.datacenters[usize::from(self.node(slot).home)]
+    }
+
     /// Returns how many servers of its datacenter the network lets a node call, and their total.
     pub fn servers_in_reach(&self, runtime: &Runtime<Agent>, slot: Slot) -> (usize, usize) {
-        let servers = &self.servers[usize::from(self.node(slot).home)];
+        let servers = &self.datacenter(slot).servers;
         (servers.iter().filter(|server| runtime.can_call(slot, **server)).count(), servers.len())
     }
 
@@ -105,12 +116,39 @@ pub(super) fn incident(metric: &'static Metric, subject: String, Time(from): Tim
     Incident { metric, subject, from, until, count: 1, ..Default::default() }
 }
 
+/// Records that a check fails, with a reason and the nodes involved. Given the start of the period,
+/// `deadlines` returns its usual deadline and an extended one. A period that is already overdue gets
+/// no extension, so that a later fault cannot excuse it.
+pub(super) fn fail<K: Copy + Ord>(
+    periods: &mut Periods<K>,
+    subject: K,
+    (reason, nodes): (Reason, &[Slot]),
+    deadlines: impl Fn(Time) -> [Nanos; 2],
+    now: Time,
+) {
+    let failure = |deadline| Some(Failure { reason, deadline, nodes });
+    periods.set(subject, failure(deadlines(now)[0]), now);
+    if let Some(period) = periods.open(subject).filter(|p| p.duration() <= p.deadline) {
+        let [_, extended] = deadlines(period.from);
+        periods.set(subject, failure(extended), now);
+    }
+}
+
 /// Everything that the metrics can look at when something happens.
 #[derive(Clone, Copy)]
 pub(super) struct Scene<'a> {
     pub truth: &'a Truth,
     pub runtime: &'a Runtime<Agent>,
     pub now: Time,
+}
+
+/// A datacenter's DNS probes.
+#[derive(Debug)]
+struct Probes {
+    /// Whether servers may probe, because the datacenter starts without clients.
+    use_servers: bool,
+    /// The number of probes that have stopped and have yet to be replaced.
+    vacancies: u32,
 }
 
 /// The applications of a run.
@@ -120,15 +158,21 @@ pub(super) struct Apps {
     /// Each datacenter's catalog before a converged start.
     genesis: Vec<Arc<Catalog>>,
     configs: Vec<Config>,
+    deadlines: Deadlines,
     /// The slots that have run an agent.
     started: BTreeSet<Slot>,
     facts: Vec<(Slot, Fact)>,
-    pub resolvers: SlotSet,
-    /// Whether the resolvers are probes, which measure without adding load.
-    are_probes: bool,
+    /// The nodes that have changed since [`Self::settle`], and whether the network has.
+    changed_nodes: Vec<Slot>,
+    has_network_changed: bool,
+    pub resolvers: BTreeSet<Slot>,
+    /// The probes of each datacenter, which measure without adding load. It is `None` if the plan
+    /// lists the resolvers.
+    probes: Option<Vec<Probes>>,
     /// The nodes that should contend for each lock whenever their host is up.
     contenders: BTreeSet<(LockId, Slot)>,
     dns: DnsMeasures,
+    dns_check: DnsCheck,
     pub locks: LockMeasures,
 }
 
@@ -148,31 +192,47 @@ impl Apps {
                 home: cluster.datacenter_of(group),
                 agent: AgentState::Down,
                 services: own.map(|(id, _)| (id, ServiceState::Up)).collect(),
+                reaches_leader: None,
             }
         };
         let nodes: Vec<NodeTruth> = cluster.each_slot().map(node).collect();
-        let (mut servers, mut probes) = (Vec::new(), Vec::new());
+        let (mut datacenters, mut probes, mut probing) = (Vec::new(), Vec::new(), BTreeSet::new());
         for home in 0..cluster.datacenters.len().max(1) {
             let is_local = |slot: &Slot| usize::from(nodes[slot.index()].home) == home;
             let initial = cluster.each_slot().filter(|(_, group, _)| !group.stopped);
-            let clients = initial.map(|(slot, ..)| slot).filter(|s| !settings.slots.contains(*s));
-            let clients: Vec<Slot> = clients.filter(is_local).collect();
-            let own: Vec<Slot> = settings.slots.iter().filter(is_local).collect();
-            probes.extend(spread_evenly(if clients.is_empty() { &own } else { &clients }, PROBES));
-            servers.push(own);
+            let initial = initial.map(|(slot, ..)| slot).filter(is_local);
+            let (starting, clients): (Vec<Slot>, Vec<Slot>) =
+                initial.partition(|slot| settings.slots.contains(*slot));
+            let servers: Vec<Slot> = settings.slots.iter().filter(is_local).collect();
+            let use_servers = clients.is_empty();
+            probing.extend(spread_evenly(if use_servers { &servers } else { &clients }, PROBES));
+            probes.push(Probes { use_servers, vacancies: 0 });
+            let name = cluster.datacenters.get(home).map_or("dc1", String::as_str).to_owned();
+            let starting = starting.into_iter().collect();
+            datacenters.push(Datacenter {
+                index: home,
+                name,
+                servers,
+                starting,
+                ..Datacenter::default()
+            });
         }
         let contenders =
             (0..).zip(contenders).flat_map(|(id, all)| all.iter().map(move |s| (id, s)));
         Some(Self {
-            genesis: servers.iter().map(|_| Arc::new(Catalog::new(definitions))).collect(),
-            truth: Truth { definitions: Arc::clone(definitions), nodes, servers, detection: 0 },
+            genesis: datacenters.iter().map(|_| Arc::new(Catalog::new(definitions))).collect(),
+            truth: Truth { definitions: Arc::clone(definitions), nodes, datacenters, detection: 0 },
             configs: cluster.configs.clone(),
+            deadlines: Deadlines::new(plan, settings),
             started: BTreeSet::new(),
             facts: vec![(Slot(0), Fact::Network)],
-            resolvers: resolvers.clone().unwrap_or_else(|| SlotSet::from_slots(probes)),
-            are_probes: resolvers.is_none(),
+            changed_nodes: Vec::new(),
+            has_network_changed: true,
+            resolvers: resolvers.as_ref().map_or(probing, |slots| slots.iter().collect()),
+            probes: resolvers.is_none().then_some(probes),
             contenders: contenders.collect(),
             dns: DnsMeasures::default(),
+            dns_check: DnsCheck::default(),
             locks: LockMeasures::default(),
         })
     }
@@ -196,10 +256,14 @@ impl Apps {
         }
     }
 
-    /// Gives the resolvers the answers that they had before a converged start.
-    pub fn converged(&mut self, runtime: &Runtime<Agent>) {
+    /// Gives the servers and the resolvers the state that they had before a converged start.
+    pub fn converged(&mut self, runtime: &Runtime<Agent>, servers: &servers::Servers) {
+        let allow_stale = self.truth.definitions.allow_stale;
+        for datacenter in &mut self.truth.datacenters {
+            datacenter.update(runtime, servers, allow_stale, &self.deadlines);
+        }
         let scene = Scene { truth: &self.truth, runtime, now: Time::ZERO };
-        for slot in self.resolvers.iter() {
+        for &slot in &self.resolvers {
             for (id, listing) in (0..).zip(&self.genesis(slot).listings) {
                 if self.dns.resolved(scene, slot, id, Time::ZERO, &Ok(listing.clone())) {
                     let answer = Event::Resolved(id, Time::ZERO, Ok(listing.clone()));
@@ -232,14 +296,10 @@ impl Apps {
         let due = Deadline::detection(config, self.started.len() as u32).due;
         self.truth.detection = self.truth.detection.max(due);
         if !runtime.has_application(slot) {
-            let queries = self.resolvers.contains(slot).then_some(self.are_probes);
             let definitions = Arc::clone(&self.truth.definitions);
-            runtime.start_application(hosts, slot, |cx| {
-                Application::new(cx, name, definitions, queries)
-            });
-            if queries.is_some() {
-                self.dns.add_resolver(&self.truth, slot, self.are_probes);
-                self.facts.push((slot, Fact::Record(Record::ResolverStarted(self.are_probes))));
+            runtime.start_application(hosts, slot, |_| Application::new(name, definitions));
+            if self.resolvers.contains(&slot) {
+                self.start_resolver(runtime, hosts, slot);
             }
             for id in 0..self.truth.definitions.locks.len() as LockId {
                 if self.contenders.contains(&(id, slot)) {
@@ -251,6 +311,13 @@ impl Apps {
             }
         }
         self.set_agent(runtime, slot, AgentState::Up, now);
+    }
+
+    fn start_resolver(&mut self, runtime: &mut Runtime<Agent>, hosts: &dyn Hosts, slot: Slot) {
+        let is_probe = self.probes.is_some();
+        runtime.change_application(hosts, slot, |own, cx| own.start_queries(cx, is_probe));
+        self.dns.add_resolver(&self.truth, slot, is_probe, hosts.now());
+        self.facts.push((slot, Fact::Record(Record::ResolverStarted(is_probe))));
     }
 
     /// Records that an agent has stopped. The applications stop only with their host.
@@ -279,7 +346,15 @@ impl Apps {
         state: AgentState,
         now: Time,
     ) {
-        self.truth.nodes[slot.index()].agent = state;
+        let node = &mut self.truth.nodes[slot.index()];
+        let datacenter = &mut self.truth.datacenters[usize::from(node.home)];
+        node.agent = state;
+        datacenter.starting.remove(&slot);
+        if state == AgentState::Up {
+            datacenter.up.insert(slot);
+        } else {
+            datacenter.up.remove(&slot);
+        }
         self.facts.push((slot, Fact::Record(Record::Agent(state))));
         self.changed(runtime, Some(slot), now);
     }
@@ -287,9 +362,94 @@ impl Apps {
     /// Updates the metrics after a change of one node, or else of the network.
     pub fn changed(&mut self, runtime: &Runtime<Agent>, slot: Option<Slot>, now: Time) {
         self.facts.extend(slot.is_none().then_some((Slot(0), Fact::Network)));
+        self.changed_nodes.extend(slot);
+        self.has_network_changed |= slot.is_none();
         let scene = Scene { truth: &self.truth, runtime, now };
         self.dns.changed(scene, slot);
         self.locks.changed(scene);
+    }
+
+    /// Returns whether a node or the network has changed since [`Self::settle`].
+    pub const fn has_changes(&self) -> bool {
+        self.has_network_changed || !self.changed_nodes.is_empty()
+    }
+
+    /// Updates the checks and the probes, once the agents have reacted to a change.
+    pub fn settle(
+        &mut self,
+        runtime: &mut Runtime<Agent>,
+        hosts: &dyn Hosts,
+        servers: &servers::Servers,
+    ) {
+        let (now, nodes) = (hosts.now(), std::mem::take(&mut self.changed_nodes));
+        let has_network_changed = std::mem::take(&mut self.has_network_changed);
+        let mut changed = Vec::new();
+        for (home, datacenter) in (0..).zip(&mut self.truth.datacenters) {
+            let allow_stale = self.truth.definitions.allow_stale;
+            let is_new = datacenter.update(runtime, servers, allow_stale, &self.deadlines);
+            changed.extend((is_new || has_network_changed).then_some(home));
+            if is_new {
+                datacenter.changed_at = Some(now);
+                let record = Record::ServersChanged(datacenter.failover);
+                self.facts.push((datacenter.servers[0], Fact::Record(record)));
+            }
+        }
+        if !changed.is_empty() {
+            self.locks.changed(Scene { truth: &self.truth, runtime, now });
+            let contenders: Vec<Slot> = self.contenders.iter().map(|(_, slot)| *slot).collect();
+            contenders.into_iter().for_each(|slot| self.update_reach(runtime, slot, now));
+        }
+        for &slot in &nodes {
+            let mut locks = 0..self.truth.definitions.locks.len() as LockId;
+            if locks.any(|id| self.contenders.contains(&(id, slot))) {
+                self.update_reach(runtime, slot, now);
+            }
+        }
+        if self.truth.definitions.services.is_empty() {
+            return;
+        }
+        let scene = Scene { truth: &self.truth, runtime, now };
+        nodes.iter().for_each(|slot| self.dns_check.node_changed(scene, *slot));
+        changed.into_iter().for_each(|home| self.dns_check.datacenter_changed(scene, home));
+        nodes.into_iter().for_each(|slot| self.replace_probes(runtime, hosts, slot));
+    }
+
+    /// Works out whether a contender can reach the leader.
+    fn update_reach(&mut self, runtime: &Runtime<Agent>, slot: Slot, now: Time) {
+        let Datacenter { starting, serving, .. } = self.truth.datacenter(slot);
+        let reaches = serving.linked.iter().any(|server| runtime.can_call(slot, *server));
+        if starting.is_empty()
+            && self.truth.nodes[slot.index()].reaches_leader.replace(reaches) != Some(reaches)
+        {
+            self.facts.push((slot, Fact::Record(Record::LeaderReach(reaches))));
+            self.locks.changed(Scene { truth: &self.truth, runtime, now });
+        }
+    }
+
+    /// Ends the probe of a node whose agent has stopped or is leaving, and starts a probe on another
+    /// node of the datacenter for each one that has ended.
+    fn replace_probes(&mut self, runtime: &mut Runtime<Agent>, hosts: &dyn Hosts, slot: Slot) {
+        let (node, now) = (self.truth.node(slot), hosts.now());
+        let Some(probes) = self.probes.as_mut().map(|all| &mut all[usize::from(node.home)]) else {
+            return;
+        };
+        if node.agent == AgentState::Down && self.resolvers.remove(&slot) {
+            runtime.change_application(hosts, slot, |own, _| own.stop_queries());
+            self.dns.remove_resolver(Scene { truth: &self.truth, runtime, now }, slot);
+            probes.vacancies += 1;
+        }
+        // Rollouts begin with the first nodes, so a probe on the last ones moves least often.
+        let Datacenter { up, servers, .. } = self.truth.datacenter(slot);
+        let free = up.iter().rev().filter(|slot| !self.resolvers.contains(slot));
+        let free = free.filter(|slot| probes.use_servers || !servers.contains(slot));
+        let chosen: Vec<Slot> = free.take(probes.vacancies as usize).copied().collect();
+        probes.vacancies -= chosen.len() as u32;
+        for slot in chosen {
+            self.resolvers.insert(slot);
+            self.start_resolver(runtime, hosts, slot);
+            self.facts.push((slot, Fact::Network));
+            self.dns.changed(Scene { truth: &self.truth, runtime, now }, Some(slot));
+        }
     }
 
     /// Applies a timeline event to a node's service or contender.
@@ -313,6 +473,7 @@ impl Apps {
             Control::Contend(id, _) => self.contenders.insert((id, slot)),
             Control::Withdraw(id, _) => self.contenders.remove(&(id, slot)),
         };
+        self.changed_nodes.push(slot);
         runtime.control_application(hosts, slot, control);
     }
 
@@ -327,6 +488,14 @@ impl Apps {
         downtime: Nanos,
     ) -> bool {
         let scene = Scene { truth: &self.truth, runtime, now };
+        match *event {
+            _ if self.truth.definitions.services.is_empty() => {}
+            Event::Raft(raft::Event::Committed(last)) => {
+                self.dns_check.committed(scene, slot, last)
+            }
+            Event::SyncFailed(..) => self.dns_check.sync_failed(scene, slot),
+            _ => {}
+        }
         self.locks.event(scene, slot, event);
         self.dns.event(scene, slot, event, downtime)
     }
@@ -334,7 +503,8 @@ impl Apps {
     /// Ends all measurements and adds the results to the outcome.
     pub fn finish(&mut self, now: Time, outcome: &mut Outcome) {
         if !self.truth.definitions.services.is_empty() {
-            self.dns.finish(&self.truth, now, outcome);
+            self.dns_check.finish(&self.truth, outcome);
+            self.dns.finish(&self.truth, &self.dns_check, now, outcome);
         }
         if !self.truth.definitions.locks.is_empty() {
             self.locks.finish(&self.truth, now, outcome);

@@ -1,33 +1,38 @@
 //! Measures DNS as applications see it: the periods in which a resolver's latest answer is wrong
-//! about an instance, and the queries that fail or hang.
+//! about an instance.
+//!
+//! Resolvers come and go, so the periods of [`DnsCheck`] fill in whatever they did not measure.
 
-use std::collections::{BTreeMap, btree_map::Entry};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    ops::RangeInclusive,
+};
 
 use wavetank_applications::consul::{
     Effect, Error, Event, Listing, REAP_INTERVAL, ServiceId, ServiceState,
 };
-use wavetank_protocol::{NEVER, Nanos, Time, member::MemberId, serf::Status, time::SECOND};
+use wavetank_protocol::{NEVER, Nanos, Time, member::MemberId, serf::Status};
 
 use super::{
-    apps::{SLACK, Scene, Truth, incident},
+    answers::{DnsCheck, Subject},
+    apps::{SLACK, Scene, Truth},
     measures::curve,
+    queries::{Queries, QueryResults},
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
     metrics::{self, DnsCounts, Metric, family},
     observe::samples::NamedSamples,
-    outcome::{Incident, Outcome, Sample},
+    outcome::{Outcome, Sample},
     watch::{AgentState, Record},
 };
 
-/// A query that takes longer than this is hanging.
-const HANGING: Nanos = SECOND;
 /// The maximum number of stale periods in a run's `dns.stages` curve.
 const MAX_PERIODS: usize = 200;
 
 /// An instance, by service and node name.
-type Key = (ServiceId, MemberId);
+pub(super) type Key = (ServiceId, MemberId);
 
 /// The times at which an instance's failure passed the first three [`STAGES`].
 type Milestones = [Time; 3];
@@ -40,8 +45,12 @@ struct Instance {
     failed_at: Option<Time>,
     /// When its check failed, and its datacenter's time without a leader until then.
     noticed: Option<(Time, Nanos)>,
-    /// The milestones, if the catalog's DNS answer omits it.
-    unlisted: Option<Milestones>,
+    /// The milestones of each time that the catalog's DNS answer dropped it.
+    unlistings: Vec<Milestones>,
+    /// Whether the catalog's DNS answer still omits it.
+    is_unlisted: bool,
+    /// The longest stale time that a resolver has measured.
+    longest_stale: Nanos,
     /// When the catalog should have removed it, or `None` if it has or never had it.
     removal_due: Option<Time>,
 }
@@ -54,6 +63,8 @@ struct Period {
     is_stale: bool,
     /// Whether the instance's own agent can report the failure. Otherwise, it may take gossip.
     is_reported: bool,
+    /// Whether the resolver's first answer was already wrong, so that it did not see the start.
+    is_partial: bool,
     /// The time after which the period is longer than the check, gossip and the cache explain.
     due: Time,
 }
@@ -69,37 +80,42 @@ enum End {
     Unseen(State),
 }
 
+/// A resolver's latest answer for a service.
+#[derive(Clone, Debug)]
+struct Answer {
+    listing: Listing,
+    /// When its query was sent.
+    sent: Time,
+    /// Since when the resolver's answers have counted.
+    since: Time,
+}
+
 /// An application that keeps querying DNS.
 #[derive(Debug)]
 struct Resolver {
     is_probe: bool,
     /// Why its answers do not count, while they do not.
     excuse: Option<Excuse>,
-    /// The latest answer for each service, and when its query was sent.
-    answers: Vec<Option<(Time, Listing)>>,
+    /// Why and when its answers stopped counting, until they count again.
+    absence: Option<(Excuse, Time)>,
+    /// The latest answer for each service.
+    answers: Vec<Option<Answer>>,
     periods: BTreeMap<Key, Period>,
     /// For each instance that has recovered: when it did, and when it was last added to an answer.
     recoveries: BTreeMap<Key, (Time, Time)>,
-    /// The service and start of each unanswered query that counts.
-    queries: Vec<(ServiceId, Time)>,
+    queries: Queries,
 }
 
 /// The results so far.
 #[derive(Debug, Default)]
 struct Results {
-    counts: DnsCounts,
     changes: Tally,
-    queries: Tally,
+    queries: QueryResults,
     samples: NamedSamples,
     /// The start and the stages of each stale period that has ended.
     stages: Vec<(Time, [Nanos; 4])>,
-    /// The length and start of the longest missing period and the longest query.
+    /// The length and start of the longest missing period.
     longest_missing: Option<(Nanos, Time)>,
-    longest_query: Option<(Nanos, Time)>,
-    /// The first query of each resolver and service that returned an error.
-    errors: BTreeMap<(Slot, ServiceId), Incident>,
-    /// The slow and abandoned queries that the trace has yet to get.
-    facts: Vec<(Slot, Record)>,
 }
 
 /// The state of the DNS metrics.
@@ -111,15 +127,27 @@ pub(super) struct DnsMeasures {
     failures: BTreeMap<(MemberId, Slot), Time>,
     /// Each datacenter's time without a leader, as of its latest event.
     downtimes: BTreeMap<u16, Nanos>,
+    /// The times in which a resolver's answers counted, by service and datacenter.
+    watches: BTreeMap<(ServiceId, u16), Vec<RangeInclusive<Time>>>,
     results: Results,
 }
 
 /// Returns whether an instance's agent is up and its service is in a state that DNS should list.
-fn is_healthy(truth: &Truth, (id, name): Key, slot: Slot) -> bool {
+pub(super) fn is_healthy(truth: &Truth, (id, name): Key, slot: Slot) -> bool {
     let node = truth.node(slot);
     node.name == name
         && node.agent == AgentState::Up
         && truth.definitions.lists(node.services[&id].health())
+}
+
+/// Returns the time for which a resolver keeps an answer before it asks again.
+fn cache_time(truth: &Truth, id: ServiceId) -> Nanos {
+    truth.definitions.services[usize::from(id)].dns_ttl.max(truth.definitions.query_interval)
+}
+
+/// Returns the keys of all instances of a service.
+fn of_service(id: ServiceId) -> RangeInclusive<Key> {
+    (id, MemberId(0))..=(id, MemberId(u32::MAX))
 }
 
 /// Returns how long the catalog may take to remove a failed instance, or `None` if nothing should.
@@ -146,37 +174,67 @@ impl Instance {
 impl DnsMeasures {
     /// Takes the facts about queries that the trace has yet to get.
     pub fn take_facts(&mut self) -> Vec<(Slot, Record)> {
-        std::mem::take(&mut self.results.facts)
+        std::mem::take(&mut self.results.queries.facts)
     }
 
     /// Returns the facts about the queries that are in progress.
     pub fn open_queries(&self) -> impl Iterator<Item = (Slot, Record)> {
         self.resolvers.iter().flat_map(|(slot, resolver)| {
-            resolver.queries.iter().map(|&(id, sent)| (*slot, Record::Unanswered(id, sent, None)))
+            resolver.queries.unanswered().map(|record| (*slot, record))
         })
     }
 
-    pub fn add_resolver(&mut self, truth: &Truth, slot: Slot, is_probe: bool) {
-        let (periods, recoveries, queries) = Default::default();
-        let (answers, excuse) =
-            (vec![None; truth.definitions.services.len()], Some(Excuse::Stopped));
-        self.resolvers
-            .insert(slot, Resolver { is_probe, excuse, answers, periods, recoveries, queries });
+    pub fn add_resolver(&mut self, truth: &Truth, slot: Slot, is_probe: bool, now: Time) {
+        let services = truth.definitions.services.len();
+        let resolver = Resolver {
+            is_probe,
+            excuse: Some(Excuse::Stopped),
+            absence: None,
+            answers: vec![None; services],
+            periods: BTreeMap::new(),
+            recoveries: BTreeMap::new(),
+            queries: Queries::new(services, now),
+        };
+        self.resolvers.insert(slot, resolver);
     }
 
-    pub fn remove_resolver(&mut self, scene: Scene<'_>, slot: Slot) {
-        if let Some(mut resolver) = self.resolvers.remove(&slot) {
-            self.results.abandon_queries(slot, &mut resolver, scene.now, Excuse::Stopped);
+    pub fn remove_resolver(&mut self, Scene { truth, now, .. }: Scene<'_>, slot: Slot) {
+        if let Some(resolver) = self.resolvers.get_mut(&slot) {
+            self.results.queries.abandon(slot, &mut resolver.queries, now);
         }
+        self.end_resolver(truth, slot, now);
+    }
+
+    /// Ends a resolver's periods and queries, because it or the run has stopped.
+    fn end_resolver(&mut self, truth: &Truth, slot: Slot, now: Time) {
+        let Some(resolver) = self.resolvers.get(&slot) else { return };
+        let end = resolver.absence.map_or((State::Pending, now), |(e, at)| (State::Excused(e), at));
+        for id in 0..resolver.answers.len() as ServiceId {
+            self.forget(truth, slot, id, end);
+        }
+        if let Some(resolver) = self.resolvers.remove(&slot) {
+            self.results.queries.close(truth, resolver.queries, now);
+        }
+    }
+
+    /// Drops a resolver's answer for a service, and ends its periods with a state at a time.
+    fn forget(&mut self, truth: &Truth, slot: Slot, id: ServiceId, (state, at): (State, Time)) {
+        let Some(resolver) = self.resolvers.get_mut(&slot) else { return };
+        let Some(Answer { since, .. }) = resolver.answers[usize::from(id)].take() else { return };
+        let until = if state == State::Pending { NEVER } else { at };
+        self.watches.entry((id, truth.node(slot).home)).or_default().push(since..=until);
+        for (key, period) in take_range(&mut resolver.periods, of_service(id)) {
+            self.end_period(truth, (slot, key), period, at, End::Unseen(state));
+        }
+        self.end_recoveries(truth, slot, of_service(id));
     }
 
     /// Compares the answers with the truth after a change of one node, or else of the network.
     pub fn changed(&mut self, scene: Scene<'_>, slot: Option<Slot>) {
         let Scene { truth, now, .. } = scene;
         let resolvers: Vec<Slot> = self.resolvers.keys().copied().collect();
-        for &resolver in resolvers.iter().filter(|own| slot.is_none_or(|slot| slot == **own)) {
-            self.update_excuse(scene, resolver);
-        }
+        let mut returned = resolvers.clone();
+        returned.retain(|own| slot.is_none_or(|s| s == *own) && self.update_excuse(scene, *own));
         let keys: Vec<Key> = match slot.map(|slot| (slot, truth.node(slot))) {
             None => self.instances.keys().copied().collect(),
             Some((slot, node)) => {
@@ -206,26 +264,38 @@ impl DnsMeasures {
                 self.compare(scene, resolver, *key, None);
             }
         }
+        for resolver in returned {
+            for key in self.instances.keys().copied().collect::<Vec<_>>() {
+                self.compare(scene, resolver, key, None);
+            }
+        }
     }
 
     /// Stops counting a resolver's answers while its own agent is down or isolated from all servers.
-    fn update_excuse(&mut self, Scene { truth, runtime, now }: Scene<'_>, slot: Slot) {
-        let Some(resolver) = self.resolvers.get_mut(&slot) else { return };
+    /// Returns whether it is back and still has an answer, because the absence was shorter than the
+    /// time for which it keeps one.
+    fn update_excuse(&mut self, Scene { truth, runtime, now }: Scene<'_>, slot: Slot) -> bool {
+        let Some(resolver) = self.resolvers.get_mut(&slot) else { return false };
         resolver.excuse = match truth.node(slot).agent {
             AgentState::Up => {
                 (truth.servers_in_reach(runtime, slot).0 == 0).then_some(Excuse::Partitioned)
             }
             AgentState::Paused | AgentState::Down => Some(Excuse::Stopped),
         };
-        let Some(excuse) = resolver.excuse else { return };
-        resolver.answers.fill(None);
-        if resolver.is_probe && excuse == Excuse::Stopped {
-            self.results.abandon_queries(slot, resolver, now, excuse);
+        if let Some(excuse) = resolver.excuse {
+            resolver.absence.get_or_insert((excuse, now));
+            if resolver.is_probe && excuse == Excuse::Stopped {
+                self.results.queries.abandon(slot, &mut resolver.queries, now);
+            }
+            return false;
         }
-        for (key, period) in std::mem::take(&mut resolver.periods) {
-            self.end_period(truth, (slot, key), period, now, End::Unseen(State::Excused(excuse)));
+        let Some((excuse, at)) = resolver.absence.take() else { return false };
+        for id in 0..resolver.answers.len() as ServiceId {
+            if now - at > cache_time(truth, id) {
+                self.forget(truth, slot, id, (State::Excused(excuse), at));
+            }
         }
-        self.end_recoveries(truth, slot, None);
+        self.resolvers[&slot].answers.iter().any(Option::is_some)
     }
 
     /// Starts or ends a resolver's period for an instance. `sent` is the start of the query if a new
@@ -237,22 +307,30 @@ impl DnsMeasures {
         else {
             return;
         };
-        let Some((_, answer)) = &resolver.answers[usize::from(key.0)] else { return };
+        let (None, Some(answer)) = (resolver.excuse, &resolver.answers[usize::from(key.0)]) else {
+            return;
+        };
         let node = truth.node(instance.slot);
         let is_near =
             truth.node(slot).home == node.home && runtime.is_connected(slot, instance.slot);
         let is_usable = instance.failed_at.is_none() && is_near;
-        let is_stale = answer.contains(&key.1);
+        let is_stale = answer.listing.contains(&key.1);
         if is_stale != is_usable {
             let service = &truth.definitions.services[usize::from(key.0)];
             let is_reported =
                 is_stale && is_near && node.agent == AgentState::Up && node.name == key.1;
             let gossip = if is_reported { 0 } else { truth.detection };
-            let cache = service.dns_ttl.max(truth.definitions.query_interval);
+            let cache = cache_time(truth, key.0);
             let due = now + service.check.longest_delay() + gossip + cache + SLACK;
             match resolver.periods.entry(key) {
                 Entry::Vacant(entry) => {
-                    entry.insert(Period { since: now, is_stale, is_reported, due });
+                    entry.insert(Period {
+                        since: now,
+                        is_stale,
+                        is_reported,
+                        is_partial: false,
+                        due,
+                    });
                     self.results.changes.expected += 1;
                     if is_usable && sent.is_none() {
                         resolver.recoveries.insert(key, (now, now));
@@ -270,19 +348,22 @@ impl DnsMeasures {
             self.end_period(truth, (slot, key), period, now, end);
         }
         if !is_usable {
-            self.end_recoveries(truth, slot, Some(key));
+            self.end_recoveries(truth, slot, key..=key);
         }
     }
 
-    /// Records a resolver's recovery of one instance, or of all.
-    fn end_recoveries(&mut self, truth: &Truth, slot: Slot, only: Option<Key>) {
+    /// Records a resolver's recoveries of some instances.
+    fn end_recoveries(&mut self, truth: &Truth, slot: Slot, keys: RangeInclusive<Key>) {
         let Some(resolver) = self.resolvers.get_mut(&slot) else { return };
-        let ended = match only {
-            Some(key) => resolver.recoveries.remove_entry(&key).into_iter().collect(),
-            None => std::mem::take(&mut resolver.recoveries),
-        };
+        let ended = take_range(&mut resolver.recoveries, keys);
         for (key, (began, ended)) in ended.into_iter().filter(|(_, times)| times.0 < times.1) {
-            self.push(truth, &metrics::DNS_RECOVERY_TIME, (slot, key), began, Some(ended - began));
+            self.push(
+                truth,
+                &metrics::DNS_RECOVERY_TIME,
+                (Some(slot), key),
+                began,
+                Some(ended - began),
+            );
         }
     }
 
@@ -290,13 +371,13 @@ impl DnsMeasures {
         &mut self,
         truth: &Truth,
         metric: &'static Metric,
-        (resolver, key): (Slot, Key),
+        (resolver, key): (Option<Slot>, Key),
         since: Time,
         value: Option<Nanos>,
     ) {
         let service = &truth.definitions.services[usize::from(key.0)];
         let of = (service.name.as_str(), self.instances[&key].slot);
-        let observer = truth.node(resolver).label.clone();
+        let observer = resolver.map(|slot| truth.node(slot).label.clone()).unwrap_or_default();
         self.results.samples.push(Sample { observer, ..truth.sample(metric, of, since, value) });
     }
 
@@ -323,21 +404,22 @@ impl DnsMeasures {
         pushed.saturating_sub(downtime).max(noticed)
     }
 
-    /// Splits a stale period into its stages, and returns the index of the last one that it has
-    /// reached. `sent` is the start of the query that ended it.
-    fn stages(
-        &self,
+    /// Records a stale period and its stages. `sent` is the start of the query that ended it, or
+    /// `None` if it never ended.
+    fn push_stale(
+        &mut self,
         truth: &Truth,
-        key: Key,
-        since: Time,
-        sent: Time,
-        now: Time,
-    ) -> ([Nanos; 4], usize) {
-        let milestones =
-            self.instances[&key].unlisted.unwrap_or_else(|| self.progress(truth, key, now));
+        who @ (_, key): (Option<Slot>, Key),
+        (since, now): (Time, Time),
+        sent: Option<Time>,
+    ) {
+        let instance = &self.instances[&key];
+        let latest = instance.unlistings.last().filter(|_| instance.is_unlisted);
+        let own = instance.unlistings.iter().rfind(|[.., at]| (since..=now).contains(at));
+        let milestones = own.or(latest).copied().unwrap_or_else(|| self.progress(truth, key, now));
         let [noticed, synced, applied] = milestones.map(|at| at.clamp(since, now));
         let ttl = truth.definitions.services[usize::from(key.0)].dns_ttl;
-        let cached = sent.saturating_since(applied).min(ttl);
+        let cached = sent.unwrap_or(now).saturating_since(applied).min(ttl);
         let stages = [noticed - since, synced - noticed, now - synced - cached, cached];
         let reached = match milestones {
             [NEVER, ..] => 0,
@@ -345,13 +427,18 @@ impl DnsMeasures {
             [_, _, NEVER] => 1 + usize::from(stages[2] >= stages[1]),
             _ => 2 + usize::from(cached < ttl),
         };
-        (stages, reached)
+        self.push(truth, &metrics::DNS_STALE_TIME, who, since, sent.map(|_| now - since));
+        for (stage, (metric, time)) in metrics::DNS_STAGES.into_iter().zip(stages).enumerate() {
+            let has_ended = sent.is_some() || stage != reached;
+            self.push(truth, metric, who, since, has_ended.then_some(time));
+        }
+        self.results.stages.push((since, stages));
     }
 
     /// Records the state and the length of a period. One that is overdue when its resolver stops
     /// looking has an infinite length, because the time so far would understate it.
     fn end_period(&mut self, truth: &Truth, who: (Slot, Key), period: Period, now: Time, end: End) {
-        let (Period { since, is_stale, due, .. }, (slot, key)) = (period, who);
+        let (Period { since, is_stale, is_partial, due, .. }, (slot, key)) = (period, who);
         let (state, sent) = match end {
             End::Answered(sent) => (State::Met, Some(sent)),
             End::Superseded => (State::Excused(Excuse::Superseded), Some(now)),
@@ -360,8 +447,8 @@ impl DnsMeasures {
         let state = if state != State::Met && now > due { State::Missed } else { state };
         self.results.changes.record(state);
         let is_endless = matches!(state, State::Missed | State::Pending) && sent.is_none();
+        let length = if is_endless { Nanos::MAX } else { now - since };
         if !is_stale {
-            let length = if is_endless { Nanos::MAX } else { now - since };
             self.results.longest_missing = self.results.longest_missing.max(Some((length, since)));
             // After its agent restarts, an instance can return and vanish again until its check runs.
             let settles = truth.definitions.services[usize::from(key.0)].check.longest_delay();
@@ -372,17 +459,12 @@ impl DnsMeasures {
             if state == State::Met {
                 recoveries.insert(key, (began, now));
             } else if recoveries.remove(&key).is_some() && (is_endless || state == State::Missed) {
-                self.push(truth, &metrics::DNS_RECOVERY_TIME, who, began, None);
+                self.push(truth, &metrics::DNS_RECOVERY_TIME, (Some(slot), key), began, None);
             }
-        } else if is_endless || sent.is_some() && since < now {
-            let (stages, reached) = self.stages(truth, key, since, sent.unwrap_or(now), now);
-            let time = (!is_endless).then(|| now - since);
-            self.push(truth, &metrics::DNS_STALE_TIME, who, since, time);
-            for (stage, (metric, time)) in metrics::DNS_STAGES.into_iter().zip(stages).enumerate() {
-                let has_ended = !is_endless || stage != reached;
-                self.push(truth, metric, who, since, has_ended.then_some(time));
-            }
-            self.results.stages.push((since, stages));
+        } else if is_endless || sent.is_some() && since < now && (!is_partial || now > due) {
+            self.push_stale(truth, (Some(slot), key), (since, now), sent);
+            let longest = &mut self.instances.entry(key).or_default().longest_stale;
+            *longest = length.max(*longest);
         }
     }
 
@@ -392,12 +474,9 @@ impl DnsMeasures {
         self.downtimes.insert(truth.node(slot).home, downtime);
         match *event {
             Event::Queried(id) => {
-                let resolver = self.resolvers.get_mut(&slot);
-                let counts = |r: &&mut Resolver| !r.is_probe || r.excuse != Some(Excuse::Stopped);
-                if let Some(resolver) = resolver.filter(counts) {
-                    resolver.queries.push((id, now));
-                    self.results.queries.expected += 1;
-                }
+                let Some(resolver) = self.resolvers.get_mut(&slot) else { return false };
+                let counts = !resolver.is_probe || resolver.excuse != Some(Excuse::Stopped);
+                self.results.queries.sent(scene, &mut resolver.queries, id, counts);
                 return false;
             }
             Event::Resolved(id, sent, ref result) => {
@@ -449,7 +528,8 @@ impl DnsMeasures {
             Effect::Freed(..) => return,
         };
         if let Some(instance) = self.instances.get_mut(&key) {
-            instance.unlisted = unlisted;
+            instance.is_unlisted = unlisted.is_some();
+            instance.unlistings.extend(unlisted);
         }
     }
 
@@ -463,95 +543,109 @@ impl DnsMeasures {
         result: &Result<Listing, Error>,
     ) -> bool {
         let Some(resolver) = self.resolvers.get_mut(&slot) else { return false };
-        let index = resolver.queries.iter().position(|query| *query == (id, sent));
-        if let Some(index) = index {
-            resolver.queries.swap_remove(index);
-            if result.is_ok() && scene.now - sent > HANGING {
-                self.results.facts.push((slot, Record::Slow(id, sent)));
-            }
-            if result.is_err() {
-                self.results.errors.entry((slot, id)).or_insert_with(|| {
-                    let service = &scene.truth.definitions.services[usize::from(id)].name;
-                    let subject = format!("{service} on {}", scene.truth.node(slot).label);
-                    Incident { from: sent.0, ..incident(&metrics::DNS_FAILED, subject, scene.now) }
-                });
-            }
-            let state = if result.is_ok() { State::Met } else { State::Missed };
-            self.results.query_ended(sent, scene.now - sent, state);
-        }
-        let Ok(listing) = result else { return index.is_some() };
+        let own = (slot, &mut resolver.queries);
+        let counts = self.results.queries.answered(scene, own, (id, sent), result.is_err());
+        let Ok(listing) = result else { return counts };
         let latest = &mut resolver.answers[usize::from(id)];
-        if resolver.excuse.is_some() || latest.as_ref().is_some_and(|(newer, _)| *newer > sent) {
+        if resolver.excuse.is_some() || latest.as_ref().is_some_and(|newer| newer.sent > sent) {
             return false;
         }
         let is_first = latest.is_none();
-        let changed: Vec<MemberId> = match latest.replace((sent, listing.clone())) {
-            Some((_, old)) if Listing::ptr_eq(&old, listing) => return false,
-            Some((_, old)) => old.symmetric_difference(listing).copied().collect(),
-            None => self.instances.keys().filter(|key| key.0 == id).map(|key| key.1).collect(),
+        let since = latest.as_ref().map_or(scene.now, |old| old.since);
+        let answer = Answer { listing: listing.clone(), sent, since };
+        let changed: Vec<MemberId> = match latest.replace(answer) {
+            Some(old) if Listing::ptr_eq(&old.listing, listing) => return false,
+            Some(old) => old.listing.symmetric_difference(listing).copied().collect(),
+            None => self.instances.range(of_service(id)).map(|(key, _)| key.1).collect(),
         };
         self.results.longest_missing.get_or_insert_default();
         for name in &changed {
             self.compare(scene, slot, (id, *name), Some(sent));
         }
+        if let Some(resolver) = self.resolvers.get_mut(&slot).filter(|_| is_first) {
+            resolver.periods.range_mut(of_service(id)).for_each(|(_, p)| p.is_partial = true);
+        }
         is_first || !changed.is_empty()
     }
 
-    pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
-        for slot in self.resolvers.keys().copied().collect::<Vec<_>>() {
-            for (key, period) in self.resolvers[&slot].periods.clone() {
-                self.end_period(truth, (slot, key), period, now, End::Unseen(State::Pending));
+    /// Adds the check's periods that no resolver watched, and its problems that lasted longer than
+    /// any resolver measured.
+    fn add_unmeasured(&mut self, truth: &Truth, check: &DnsCheck) {
+        let mut missing = None;
+        for (subject, period) in check.periods.iter() {
+            let is_unwatched = |key: Key| {
+                let home = truth.node(self.instances[&key].slot).home;
+                let seen = period.until + cache_time(truth, key.0);
+                let mut watches = self.watches.get(&(key.0, home)).into_iter().flatten();
+                period.duration() > 0
+                    && !watches.any(|watch| watch.contains(&period.from) && watch.contains(&seen))
+            };
+            let length = if period.is_open() { Nanos::MAX } else { period.duration() };
+            let counts = period.is_problem()
+                || matches!(subject, Subject::Stale(key) | Subject::Missing(key) if is_unwatched(key));
+            if !counts {
+                continue;
             }
-            self.end_recoveries(truth, slot, None);
-            for &(_, sent) in &self.resolvers[&slot].queries {
-                if now - sent > HANGING {
-                    self.results.query_ended(sent, Nanos::MAX, State::Missed);
-                } else {
-                    self.results.queries.record(State::Pending);
+            match subject {
+                Subject::Stale(key)
+                    if !period.is_problem() || length > self.instances[&key].longest_stale =>
+                {
+                    let until = period.from + period.duration();
+                    let sent = (!period.is_open()).then_some(until);
+                    self.push_stale(truth, (None, key), (period.from, until), sent);
+                }
+                Subject::Stale(_) => {}
+                Subject::Missing(_) | Subject::Unanswered(_) => {
+                    missing = missing.max(Some((length, period.from, subject)));
                 }
             }
+            if period.is_problem() {
+                self.results.changes.expected += 1;
+                self.results.changes.record(State::Missed);
+            }
+        }
+        let measured = self.results.longest_missing.map(|(length, _)| length);
+        if let Some((length, since, subject)) = missing.filter(|own| Some(own.0) > measured) {
+            let value = (length != Nanos::MAX).then_some(length);
+            let sample = Sample::new(&metrics::DNS_MISSING_TIME, since, value);
+            self.results.samples.push(Sample { subject: check.name(truth, subject), ..sample });
+            self.results.longest_missing = None;
+        }
+    }
+
+    pub fn finish(&mut self, truth: &Truth, check: &DnsCheck, now: Time, outcome: &mut Outcome) {
+        for slot in self.resolvers.keys().copied().collect::<Vec<_>>() {
+            self.end_resolver(truth, slot, now);
         }
         for never in
             self.instances.iter().filter_map(|(key, i)| i.removal(truth, key.0, now, false))
         {
             self.results.samples.push(never);
         }
+        self.add_unmeasured(truth, check);
         std::mem::take(&mut self.results).add_to(outcome);
     }
 }
 
+/// Removes and returns the entries of some instances.
+fn take_range<V: Copy>(map: &mut BTreeMap<Key, V>, keys: RangeInclusive<Key>) -> Vec<(Key, V)> {
+    let taken: Vec<(Key, V)> = map.range(keys).map(|(key, value)| (*key, *value)).collect();
+    for (key, _) in &taken {
+        map.remove(key);
+    }
+    taken
+}
+
 impl Results {
-    fn query_ended(&mut self, sent: Time, time: Nanos, state: State) {
-        self.queries.record(state);
-        self.counts.hanging += u64::from(time > HANGING);
-        self.longest_query = self.longest_query.max(Some((time, sent)));
-    }
-
-    /// Ends the queries of a resolver that no longer counts. Those that already hang have failed.
-    fn abandon_queries(&mut self, slot: Slot, resolver: &mut Resolver, now: Time, excuse: Excuse) {
-        for (id, sent) in resolver.queries.drain(..) {
-            self.facts.push((slot, Record::Unanswered(id, sent, Some(excuse))));
-            let state = if now - sent > HANGING { State::Missed } else { State::Excused(excuse) };
-            self.query_ended(sent, now - sent, state);
-        }
-    }
-
     fn add_to(mut self, outcome: &mut Outcome) {
-        for (metric, longest) in [
-            (&metrics::DNS_MISSING_TIME, self.longest_missing),
-            (&metrics::DNS_QUERY_TIME, self.longest_query),
-        ] {
-            if let Some((time, since)) = longest {
-                self.samples.push(Sample::new(metric, since, (time != Nanos::MAX).then_some(time)));
-            }
+        if let Some((time, since)) = self.longest_missing {
+            let value = (time != Nanos::MAX).then_some(time);
+            self.samples.push(Sample::new(&metrics::DNS_MISSING_TIME, since, value));
         }
         self.samples.finish(outcome);
-        outcome.troubles.extend(self.errors.into_values());
-        (self.counts.answered, self.counts.failed) = (self.queries.met, self.queries.missed);
-        self.counts.missed = self.changes.missed;
-        outcome.counters.extend(self.counts.list());
+        let counts = DnsCounts { missed: self.changes.missed, ..self.queries.finish(outcome) };
+        outcome.counters.extend(counts.list());
         outcome.add_expectations(&family::DNS, self.changes);
-        outcome.add_expectations(&family::DNS_QUERIES, self.queries);
 
         // The curves keep the longest period and evenly spaced shorter ones.
         self.stages.sort_by_key(|(_, stages)| std::cmp::Reverse(stages.iter().sum::<Nanos>()));

@@ -82,12 +82,14 @@ impl Health {
         }
     }
 
-    /// Evaluates the stale checks.
+    /// Evaluates the stale checks, and returns whether there were any.
     #[inline]
-    pub fn refresh(&mut self, state: State<'_>) {
-        if self.stale != Stale::Nothing {
+    pub fn refresh(&mut self, state: State<'_>) -> bool {
+        let is_stale = self.stale != Stale::Nothing;
+        if is_stale {
             self.evaluate(state);
         }
+        is_stale
     }
 
     fn evaluate(&mut self, state: State<'_>) {

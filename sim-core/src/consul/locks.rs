@@ -1,5 +1,5 @@
-//! Measures locks as their contenders see them: failovers, losses by healthy holders, and the time
-//! with two holders.
+//! The check `problems.locks`, whose periods are the failovers, and the measurements of locks as
+//! their contenders see them: losses by healthy holders, and the time with two holders.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,14 +7,15 @@ use wavetank_applications::consul::{Effect, Event, Health, Lock, LockId, LockSta
 use wavetank_protocol::{Nanos, Time};
 
 use super::{
-    apps::{SLACK, Scene, Truth, incident},
+    apps::{SLACK, Scene, Truth, fail, incident},
     measures::{curve, step},
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
+    health::Periods,
     metrics::{self, LockCounts, Precondition, family},
-    outcome::{Curve, Incident, Outcome, Sample},
+    outcome::{Curve, Incident, Outcome, Reason, Sample},
     watch::AgentState,
 };
 
@@ -31,36 +32,26 @@ struct Tenure {
     failed_at: Option<Time>,
 }
 
-/// A period in which a lock has no working holder.
-#[derive(Clone, Copy, Debug)]
-struct Failover {
-    since: Time,
-    /// The holder that it replaces.
-    holder: (Slot, Session),
-    /// The time for which some contender could have taken over, up to the latest change.
-    waited: Nanos,
-    /// The time of the latest change, if some contender could take over then.
-    waits_since: Option<Time>,
-}
+/// A lock in a datacenter.
+type Key = (LockId, u16);
 
-impl Failover {
-    fn waited(&self, now: Time) -> Nanos {
-        self.waited + self.waits_since.map_or(0, |since| now - since)
-    }
+/// Returns the time within which Consul should free a failed holder's lock.
+fn release_time(truth: &Truth, lock: &Lock) -> Nanos {
+    if lock.ttl == 0 { truth.detection } else { 2 * lock.ttl }
 }
 
 /// Returns the time within which another contender should have a failed holder's lock.
 fn deadline(truth: &Truth, lock: &Lock) -> Nanos {
-    let release = if lock.ttl == 0 { truth.detection } else { 2 * lock.ttl };
-    release + lock.lock_delay + lock.retry_interval + lock.restart_delay + SLACK
+    let services = lock.checks.iter().map(|id| &truth.definitions.services[usize::from(*id)]);
+    let check = services.map(|service| service.check.longest_delay()).max().unwrap_or(0);
+    let pauses = lock.lock_delay + lock.retry_interval + lock.restart_delay;
+    check + release_time(truth, lock) + pauses + SLACK
 }
 
 /// One contender's state.
 #[derive(Debug, Default)]
 struct Contender {
     is_contending: bool,
-    /// Whether it could work as a holder.
-    is_available: bool,
     /// Its index into [`super::LOCK_STATES`] over time.
     history: Vec<(Nanos, f64)>,
 }
@@ -70,9 +61,12 @@ struct Contender {
 struct LockHistory {
     contenders: BTreeMap<Slot, Contender>,
     tenures: Vec<Tenure>,
-    /// The holder that is doing the lock's work, with its session.
-    worker: Option<(Slot, Session)>,
-    failover: Option<Failover>,
+    /// The holder that is doing the lock's work.
+    worker: Option<Slot>,
+    /// The start of the check's period, until the lock has a working holder again.
+    vacant_since: Option<Time>,
+    /// The holder whose failure began each period. The wait for the first holder has none.
+    failed_holders: BTreeMap<Time, Slot>,
     /// The sessions that lost the lock before their contenders learned that they had it.
     freed_early: BTreeSet<Session>,
     /// Since when there have been two holders, if there are.
@@ -82,9 +76,10 @@ struct LockHistory {
 /// The state of the lock metrics.
 #[derive(Debug, Default)]
 pub(super) struct LockMeasures {
-    locks: BTreeMap<(LockId, u16), LockHistory>,
+    locks: BTreeMap<Key, LockHistory>,
+    /// The periods without a working holder.
+    vacancies: Periods<Key>,
     counts: LockCounts,
-    failovers: Tally,
     overlap: Nanos,
     /// The number of locks with two holders over time.
     overlapping: Vec<(Nanos, f64)>,
@@ -93,12 +88,27 @@ pub(super) struct LockMeasures {
     incidents: Vec<Incident>,
 }
 
-/// Returns whether a contender is healthy: its agent runs, it can call a majority of the servers, and
-/// the services that its session checks are up. A paused agent does not harm the contender itself.
-fn is_healthy(Scene { truth, runtime, .. }: Scene<'_>, lock: &Lock, slot: Slot) -> bool {
-    let (node, (reached, servers)) = (truth.node(slot), truth.servers_in_reach(runtime, slot));
+/// Returns whether a contender's node is fit to hold a lock: its agent runs, and the services that its
+/// session checks are up. A paused agent does not harm the contender itself.
+fn is_running(truth: &Truth, lock: &Lock, slot: Slot) -> bool {
+    let node = truth.node(slot);
     let is_up = |id| node.services.get(id).is_some_and(|state| state.health() != Health::Critical);
-    node.agent != AgentState::Down && 2 * reached > servers && lock.checks.iter().all(is_up)
+    node.agent != AgentState::Down && lock.checks.iter().all(is_up)
+}
+
+/// Returns whether a contender could work as the holder.
+fn can_work(truth: &Truth, lock: &Lock, slot: Slot) -> bool {
+    let node = truth.node(slot);
+    node.agent == AgentState::Up
+        && node.reaches_leader == Some(true)
+        && is_running(truth, lock, slot)
+}
+
+/// Returns whether neither a contender's node nor its network explains the loss of a lock.
+fn is_healthy(Scene { truth, runtime, .. }: Scene<'_>, lock: &Lock, slot: Slot) -> bool {
+    let (reached, servers) = truth.servers_in_reach(runtime, slot);
+    is_running(truth, lock, slot)
+        && (2 * reached > servers || truth.node(slot).reaches_leader == Some(true))
 }
 
 /// Returns the incident of a holder that loses its lock now, if the holder is healthy.
@@ -111,6 +121,47 @@ fn loss(scene: Scene<'_>, lock: &Lock, slot: Slot) -> Option<Incident> {
 fn overlap(lock: &Lock, since: Time, until: Option<Time>, now: Time) -> Incident {
     let (until, held) = (until.map(|until| until.0), now - since);
     Incident { until, held, ..incident(&metrics::LOCKS_OVERLAPS, lock.name.clone(), since) }
+}
+
+impl LockHistory {
+    /// Updates the check: a lock with running contenders has a working holder.
+    fn check(&mut self, Scene { truth, now, .. }: Scene<'_>, key: Key, all: &mut Periods<Key>) {
+        let lock = &truth.definitions.locks[usize::from(key.0)];
+        let datacenter = &truth.datacenters[usize::from(key.1)];
+        let worker = self.tenures.iter().find(|tenure| tenure.failed_at.is_none());
+        let previous = std::mem::replace(&mut self.worker, worker.map(|tenure| tenure.slot));
+        if self.worker.is_some() && self.vacant_since.is_none() {
+            return;
+        }
+        let reaches_leader = |slot: &Slot| truth.node(*slot).reaches_leader;
+        let contending = self.contenders.iter().filter(|(_, own)| own.is_contending);
+        let running = contending.map(|(slot, _)| *slot).filter(|s| is_running(truth, lock, *s));
+        let running: Vec<Slot> = running.filter(|slot| reaches_leader(slot).is_some()).collect();
+        if previous.or(self.worker).is_some() || !running.is_empty() {
+            let reason = if running.iter().any(|slot| reaches_leader(slot) == Some(true)) {
+                Reason::NoHolder
+            } else {
+                datacenter.outage.unwrap_or(Reason::NoServer)
+            };
+            // A new leader starts the timers of all sessions again.
+            let repair = datacenter.failover + release_time(truth, lock);
+            let deadlines = |from| {
+                let is_recent = datacenter.changed_at.is_some_and(|at| at + repair >= from);
+                [0, if is_recent { repair } else { 0 }].map(|extra| deadline(truth, lock) + extra)
+            };
+            fail(all, key, (reason, &running), deadlines, now);
+            self.vacant_since = all.open(key).map(|period| period.from);
+        }
+        if let (Some(since), Some(holder)) = (self.vacant_since, previous) {
+            self.failed_holders.entry(since).or_insert(holder);
+        }
+        if self.worker.is_some() {
+            self.vacant_since = None;
+            all.set(key, None, now);
+        } else if running.is_empty() {
+            all.suspend(key, now);
+        }
+    }
 }
 
 impl LockMeasures {
@@ -172,7 +223,7 @@ impl LockMeasures {
 
     /// Records that a contender no longer acts as the holder, if it did. It `gives_up` if its own loop
     /// has concluded that the lock is lost, rather than the timeline stopping it.
-    fn stop(&mut self, scene: Scene<'_>, key: (LockId, u16), slot: Slot, gives_up: bool) {
+    fn stop(&mut self, scene: Scene<'_>, key: Key, slot: Slot, gives_up: bool) {
         let lock = &scene.truth.definitions.locks[usize::from(key.0)];
         let Some(own) = self.locks.get_mut(&key) else { return };
         for tenure in own.tenures.iter_mut().filter(|t| t.slot == slot && !t.has_stopped) {
@@ -191,11 +242,9 @@ impl LockMeasures {
     /// Starts and ends failovers and overlaps after any change.
     pub fn changed(&mut self, scene: Scene<'_>) {
         let Scene { truth, now, .. } = scene;
-        for (&(id, _), own) in &mut self.locks {
+        for (&key @ (id, _), own) in &mut self.locks {
             let lock = &truth.definitions.locks[usize::from(id)];
             for (&slot, contender) in &mut own.contenders {
-                contender.is_available =
-                    truth.node(slot).agent == AgentState::Up && is_healthy(scene, lock, slot);
                 let tenure = own.tenures.iter().find(|t| t.slot == slot && !t.has_stopped);
                 let state =
                     tenure.map_or(u8::from(contender.is_contending), |t| 2 + u8::from(t.is_freed));
@@ -203,40 +252,10 @@ impl LockMeasures {
             }
             own.tenures.retain(|tenure| !(tenure.is_freed && tenure.has_stopped));
             for tenure in own.tenures.iter_mut().filter(|tenure| !tenure.has_stopped) {
-                let works = !tenure.is_freed && own.contenders[&tenure.slot].is_available;
+                let works = !tenure.is_freed && can_work(truth, lock, tenure.slot);
                 tenure.failed_at = (!works).then(|| tenure.failed_at.unwrap_or(now));
             }
-            let worker = own.tenures.iter().find(|tenure| tenure.failed_at.is_none());
-            let worker = worker.map(|tenure| (tenure.slot, tenure.session));
-            match (std::mem::replace(&mut own.worker, worker), worker, own.failover) {
-                (Some(holder), None, _) => {
-                    own.failover =
-                        Some(Failover { since: now, holder, waited: 0, waits_since: None });
-                    self.failovers.expected += 1;
-                }
-                (None, Some(new), Some(failover @ Failover { since, holder: (slot, _), .. })) => {
-                    own.failover = None;
-                    self.failovers.record(if new != failover.holder {
-                        State::Met
-                    } else if failover.waited(now) > deadline(truth, lock) {
-                        State::Missed
-                    } else {
-                        State::Excused(Excuse::Superseded)
-                    });
-                    if since < now {
-                        let (of, time) = ((lock.name.as_str(), slot), Some(now - since));
-                        let sample = truth.sample(&metrics::LOCKS_FAILOVER_TIME, of, since, time);
-                        self.samples.push(sample);
-                    }
-                }
-                _ => {}
-            }
-            if let Some(failover) = &mut own.failover {
-                let has_successor =
-                    own.contenders.values().any(|c| c.is_contending && c.is_available);
-                (failover.waited, failover.waits_since) =
-                    (failover.waited(now), has_successor.then_some(now));
-            }
+            own.check(scene, key, &mut self.vacancies);
             if own.tenures.iter().filter(|tenure| !tenure.has_stopped).count() < 2 {
                 if let Some(since) = own.overlap_since.take() {
                     self.overlap += now - since;
@@ -251,10 +270,45 @@ impl LockMeasures {
         step(&mut self.overlapping, now, overlapping.count() as f64);
     }
 
+    /// Ends the check, and returns the states of the failovers that its periods stand for.
+    fn finish_check(&mut self, truth: &Truth, outcome: &mut Outcome) -> Tally {
+        let name = |id: LockId| truth.definitions.locks[usize::from(id)].name.as_str();
+        let subject = |(id, home): Key| match &truth.datacenters[..] {
+            [_] => name(id).to_owned(),
+            all => format!("{} in {}", name(id), all[usize::from(home)].name),
+        };
+        let node = |slot| truth.node(slot).label.clone();
+        self.vacancies.finish(&metrics::LOCKS_CHECK, subject, node, outcome);
+
+        let mut failovers = Tally::default();
+        for (key, period) in self.vacancies.iter() {
+            let own = &self.locks[&key];
+            let has_ended = own.vacant_since != Some(period.from);
+            // The wait for the first holder is a failover only if it is a problem.
+            let first = own.contenders.keys().next().filter(|_| period.is_problem());
+            let Some(&slot) = own.failed_holders.get(&period.from).or(first) else { continue };
+            let state = match (period.is_problem(), period.is_open()) {
+                (true, _) => State::Missed,
+                (false, true) => State::Pending,
+                _ if !has_ended => State::Excused(Excuse::Stopped),
+                _ if period.from < period.until => State::Met,
+                _ => continue,
+            };
+            failovers.expected += 1;
+            failovers.record(state);
+            if state != State::Excused(Excuse::Stopped) {
+                let (of, time) = ((name(key.0), slot), period.until - period.from);
+                let metric = &metrics::LOCKS_FAILOVER_TIME;
+                self.samples.push(truth.sample(metric, of, period.from, has_ended.then_some(time)));
+            }
+        }
+        failovers
+    }
+
     pub fn finish(&mut self, truth: &Truth, now: Time, outcome: &mut Outcome) {
+        let failovers = self.finish_check(truth, outcome);
         for (&(id, _), own) in &self.locks {
             let lock = &truth.definitions.locks[usize::from(id)];
-            let due = deadline(truth, lock);
             self.incidents.extend(own.overlap_since.map(|since| overlap(lock, since, None, now)));
             let mut never = |metric, slot, since| {
                 self.samples.push(truth.sample(metric, (&lock.name, slot), since, None));
@@ -268,17 +322,6 @@ impl LockMeasures {
                     never(&metrics::LOCKS_STOP_TIME, slot, since);
                 }
             }
-            if let Some(failover @ Failover { since, holder: (slot, _), .. }) = own.failover {
-                let state = match failover.waits_since {
-                    _ if failover.waited(now) > due => State::Missed,
-                    Some(_) => State::Pending,
-                    None => State::Excused(Excuse::Stopped),
-                };
-                if matches!(state, State::Missed | State::Pending) {
-                    never(&metrics::LOCKS_FAILOVER_TIME, slot, since);
-                }
-                self.failovers.record(state);
-            }
             for (slot, Contender { history, .. }) in &own.contenders {
                 let subject = format!("{} on {}", lock.name, truth.node(*slot).label);
                 outcome.curves.push(curve("locks.state", &subject, history));
@@ -287,17 +330,17 @@ impl LockMeasures {
         if self.counts.acquired > 0 {
             let points = std::mem::take(&mut self.overlapping);
             outcome.curves.push(Curve { curve: "locks.overlap", points, ..Curve::default() });
-            outcome.add_precondition(Precondition::Lock, true);
             let has_ended = self.locks.values().all(|lock| lock.overlap_since.is_none());
             let time = has_ended.then_some(self.overlap);
             self.samples.push(Sample::new(&metrics::LOCKS_OVERLAP_TIME, Time::ZERO, time));
         }
-        self.counts.missed = self.failovers.missed;
+        outcome.add_precondition(Precondition::Lock, self.counts.acquired + failovers.missed > 0);
+        self.counts.missed = failovers.missed;
         self.counts.lost =
             self.incidents.iter().filter(|i| i.metric == metrics::LOCKS_LOST.name).count() as u64;
         outcome.troubles.append(&mut self.incidents);
         outcome.samples.append(&mut self.samples);
         outcome.counters.extend(self.counts.list());
-        outcome.add_expectations(&family::FAILOVERS, self.failovers);
+        outcome.add_expectations(&family::FAILOVERS, failovers);
     }
 }

@@ -137,7 +137,7 @@ impl Agents {
         let Some(Apps { truth, resolvers, .. }) = &self.apps else { return };
         for slot in Slot::all(truth.nodes.len()) {
             let (reachable, servers) = truth.servers_in_reach(&self.runtime, slot);
-            let others = Slot::all(if resolvers.contains(slot) { truth.nodes.len() } else { 0 });
+            let others = Slot::all(if resolvers.contains(&slot) { truth.nodes.len() } else { 0 });
             let others = others.filter(|other| !self.runtime.is_connected(slot, *other)).collect();
             let last = self.reported_reach.entry(slot).or_insert((servers, Vec::new()));
             if std::mem::replace(last, (reachable, others)) != *last {

@@ -4,6 +4,7 @@
 //! Without services and locks, only the writers among the Consul clients run an agent, because the
 //! others would only gossip.
 
+mod answers;
 mod apps;
 mod check;
 mod clients;
@@ -12,8 +13,10 @@ mod health;
 mod locks;
 mod log;
 mod measures;
+mod queries;
 mod quorum;
 mod servers;
+mod serving;
 mod wan;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -288,7 +291,8 @@ impl Agents {
                 }
             }
         }
-        self.apps.iter_mut().for_each(|apps| apps.converged(&self.runtime));
+        self.health.refresh(State { runtime: &self.runtime, hosts, config: &self.config });
+        self.apps.iter_mut().for_each(|apps| apps.converged(&self.runtime, &self.health.servers));
         self.observe(hosts);
         self.measures.reset();
         self.events.retain(|(_, event)| matches!(event, Event::Lock(..)));
@@ -496,7 +500,7 @@ impl Agents {
     pub fn observe(&mut self, hosts: &dyn Hosts) {
         let (first, now) = (self.events.len(), hosts.now());
         self.runtime.drain_events(&mut self.events);
-        let routine = self.events.extract_if(first.., |(slot, event)| {
+        for (slot, event) in &self.events[first..] {
             let home = usize::from(self.homes[slot.index()]);
             self.measures.event(&self.runtime, *slot, event, now);
             self.health.event(home, *slot, event);
@@ -505,13 +509,18 @@ impl Agents {
             {
                 self.measures.written(self.datacenters[home].target, began, now);
             }
-            self.apps.as_mut().is_some_and(|apps| {
-                let downtime = self.health.servers.downtime(home, now);
-                !apps.event(&self.runtime, *slot, event, now, downtime)
-            })
+        }
+        let state = State { runtime: &self.runtime, hosts, config: &self.config };
+        let (have_servers_changed, servers) = (self.health.refresh(state), &self.health.servers);
+        let Some(apps) = &mut self.apps else { return };
+        if have_servers_changed || apps.has_changes() {
+            apps.settle(&mut self.runtime, hosts, servers);
+        }
+        let routine = self.events.extract_if(first.., |(slot, event)| {
+            let downtime = servers.downtime(self.homes[slot.index()].into(), now);
+            !apps.event(&self.runtime, *slot, event, now, downtime)
         });
         routine.for_each(drop);
-        self.health.refresh(State { runtime: &self.runtime, hosts, config: &self.config });
     }
 
     /// Returns the catalog that a slot reads: its own if it is a server, and otherwise that of its

@@ -197,6 +197,12 @@ impl Servers {
         }
     }
 
+    /// Returns a datacenter's leader, if it can commit.
+    pub fn leader(&self, home: usize) -> Option<Slot> {
+        let cluster = &self.datacenters[home];
+        cluster.leader.filter(|_| cluster.failure.is_none()).map(|(slot, _)| slot)
+    }
+
     /// Returns why a datacenter has no leader that can commit.
     pub fn failure(&self, home: usize) -> Option<Reason> {
         self.datacenters[home].failure.map(|(reason, _)| reason)

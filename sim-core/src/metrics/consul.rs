@@ -136,7 +136,7 @@ counters! {
     [Dns]
     answered: DNS_QUERIES "dns.queries" {
         Counter(PerNodeHour) Count Activity Higher [] [] None Diagnostic
-        "answered DNS queries" "DNS queries that were answered" }
+        "answered DNS queries" "DNS requests that were answered, including cache hits" }
     failed: DNS_FAILED "dns.failed" {
         Counter(ShareOf(DNS_QUERIES DNS_FAILED)) Count FailedDnsQueries Lower [Share] [DNS_QUERIES]
         None
@@ -150,8 +150,8 @@ counters! {
         "hanging DNS queries" "DNS queries that took longer than 1s" }
     missed: DNS_MISSED "dns.missed" { Counter(Total) Count MissedDnsChanges Lower [Count] [DNS] None
         Symptom(Unlisted "Missed DNS changes" "missed DNS change"
-            "a resolver never saw a failure or a recovery")
-        "missed DNS changes" "failures and recoveries of instances that a resolver never saw" }
+            "a failure or recovery did not reach DNS in time")
+        "missed DNS changes" "failures and recoveries that did not reach DNS in time" }
 }
 
 counters! {
@@ -171,7 +171,7 @@ counters! {
         "two-holder periods" "periods in which a lock had two holders" }
     missed: LOCKS_MISSED "locks.missed" {
         Counter(Total) Count LockFailover Lower [Count] [FAILOVERS] Some(Lock) Outcome
-        "failed lock failovers" "failovers after which a lock never had a working holder again" }
+        "failed lock failovers" "failovers that did not give a lock a working holder in time" }
 }
 
 /// The stages of [`DNS_STALE_TIME`], in order. They add up to it.

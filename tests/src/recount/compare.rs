@@ -13,11 +13,42 @@ use super::{Curve, Recount, Sample, State, consul, incidents::Incident};
 /// Relative tolerance for floating-point summation order.
 const ROUNDING: f64 = 1e-9;
 
+/// Removes what `problems.dns` adds to the resolvers' results. Traces lack the followers' catalogs,
+/// which that check reads.
+fn remove_dns_check(recount: &Recount, outcome: &mut Outcome) {
+    let check = outcome.counters.iter().find(|counter| counter.metric.name == "problems.dns");
+    let problems = check.map_or(0, |counter| counter.count);
+    for counter in outcome.counters.iter_mut().filter(|c| c.metric.name == "dns.missed") {
+        counter.count -= problems;
+    }
+    if let Some(changes) = outcome.expectations.get_mut("dns") {
+        changes.expected -= problems;
+        changes.missed -= problems;
+    }
+    outcome.expectations.retain(|_, tally| tally.expected > 0);
+    let measured = recount.samples.iter().find(|sample| sample.metric == "dns.missing_time");
+    outcome.samples.retain_mut(|sample| match (sample.metric.name, measured) {
+        ("dns.stale_time", _) => !sample.observer.is_empty(),
+        ("dns.missing_time", _) if sample.subject.is_empty() => true,
+        ("dns.missing_time", None) => false,
+        // The check's period replaces the resolvers' only if it is longer.
+        ("dns.missing_time", Some(measured)) => {
+            if sample.value.unwrap_or(u64::MAX) > measured.value.unwrap_or(u64::MAX) {
+                (sample.time, sample.value) = (measured.time, measured.value);
+                sample.subject.clear();
+            }
+            true
+        }
+        _ => true,
+    });
+}
+
 /// Returns a description of each metric on which a run's outcome and trace disagree.
 pub fn differences(recount: &Recount, outcome: &Outcome) -> BTreeMap<&'static str, String> {
     let mut all = BTreeMap::new();
     if recount.has_catalog {
         let mut outcome = outcome.clone();
+        remove_dns_check(recount, &mut outcome);
         outcome.samples.retain(|sample| consul::METRICS.contains(&sample.metric.name));
         outcome.counters.retain(|counter| consul::METRICS.contains(&counter.metric.name));
         outcome.expectations.retain(|name, _| ["dns", "dns queries", "failovers"].contains(name));

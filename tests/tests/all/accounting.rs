@@ -185,7 +185,7 @@ fn recovering_or_stopping_never_erases_a_dns_or_lock_miss() {
             let after = run(&with_event(&longer, &format!("at: 75s, {ending}")));
             for metric in ["dns.missed", "dns.failed", "dns.hanging", "locks.missed"] {
                 assert!(
-                    count(&after, metric) >= count(&before, metric),
+                    count(&after, metric) + not_yet_due(&before, metric) >= count(&before, metric),
                     "{metric} {ending}\n{text}"
                 );
             }
@@ -211,13 +211,24 @@ fn the_stages_add_up_to_the_stale_time() {
     assert!((0..4).all(|i| seen.iter().any(|stages| stages[i])), "a stage is always zero");
 }
 
+/// Returns the misses of a family or metric that are not overdue. They count only because the run
+/// ends with a lasting reason, so a later event may still end them in time.
+fn not_yet_due(outcome: &Outcome, name: &str) -> u64 {
+    let check = match name {
+        "dns" | "dns.missed" => "problems.dns",
+        "failovers" | "locks.missed" | "locks.failover_time" => "problems.locks",
+        _ => return 0,
+    };
+    outcome.problems.iter().filter(|p| p.metric == check && p.duration <= p.deadline).count() as u64
+}
+
 /// Returns a family with fewer misses in the second run, or a trend that lost a sample.
 fn erased_miss(Pair { before, after, .. }: &Pair) -> Option<String> {
     // An expectation that does not expire can still be met, but it must not be excused.
     let is_fewer = |(name, old): &(&&str, &Tally)| {
         let new = tally(after, name);
         let newly_met = if CONSUL_FAMILIES.contains(name) { new.met - old.met } else { 0 };
-        new.missed + newly_met < old.missed
+        new.missed + newly_met + not_yet_due(before, name) < old.missed
     };
     let fewer = before.expectations.iter().find(is_fewer);
     let fewer = fewer.map(|(name, t)| format!("{name}: {t:?}\nbecame {:?}", tally(after, name)));
@@ -233,7 +244,10 @@ fn erased_miss(Pair { before, after, .. }: &Pair) -> Option<String> {
             "locks.release_time",
         ]
         .into_iter();
-        let lost = trends.find(|trend| values(after, trend).len() < values(before, trend).len());
+        let lost = trends.find(|trend| {
+            values(after, trend).len() + (not_yet_due(before, trend) as usize)
+                < values(before, trend).len()
+        });
         lost.map(|trend| format!("{trend} lost a sample"))
     })
 }

@@ -8,7 +8,7 @@ use wavetank::{
     Scenario,
     trace::{self, Filter},
 };
-use wavetank_sim_core::outcome::Outcome;
+use wavetank_sim_core::outcome::{Outcome, Sample};
 use wavetank_tests::recount::{
     campaign::{Campaign, count_twice, covered},
     differences,
@@ -69,7 +69,14 @@ fn all_metrics_match_the_trace() {
 
 /// Changes a metric's last value by the smallest amount. Returns false if it has no value.
 fn falsify(outcome: &mut Outcome, metric: &str) -> bool {
-    if let Some(sample) = outcome.samples.iter_mut().rfind(|s| s.metric.name == metric) {
+    // The recount does not cover the samples that `problems.dns` adds.
+    let is_covered = |sample: &Sample| match metric {
+        "dns.stale_time" => !sample.observer.is_empty(),
+        "dns.missing_time" => sample.subject.is_empty(),
+        _ => true,
+    };
+    let mut samples = outcome.samples.iter_mut();
+    if let Some(sample) = samples.rfind(|s| s.metric.name == metric && is_covered(s)) {
         sample.value = sample.value.map_or(Some(0), |value| Some(value + 1));
     } else if let Some(counter) = outcome.counters.iter_mut().find(|c| c.metric.name == metric) {
         counter.count += 1;
@@ -124,7 +131,9 @@ fn a_wrong_value_in_any_metric_incident_or_curve_is_caught() {
         left.extend(new.map(|&name| (name, falsify as Falsify)));
         left.retain(|(name, falsify)| {
             let mut wrong = outcome.clone();
-            let is_of_catalog = ["dns.", "catalog.", "locks."].iter().any(|p| name.starts_with(p));
+            let is_of_catalog = ["dns.", "catalog.", "locks.", "problems.locks"]
+                .iter()
+                .any(|p| name.starts_with(p));
             if found.has_catalog != is_of_catalog || !falsify(&mut wrong, name) {
                 return true;
             }

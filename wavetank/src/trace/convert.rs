@@ -478,6 +478,8 @@ pub(crate) fn agent_body(
         }
         Record::Reach { reachable, servers, ref unreachable } =>
             RpcReach { reachable, servers, unreachable: Spaced(unreachable.iter().map(|slot| cluster.name(*slot)).collect()) }
+        Record::LeaderReach(connected) => LeaderReach { connected }
+        Record::ServersChanged(failover_ns) => ServersChanged { datacenter: cluster.datacenter_name(context.slot).to_owned(), failover_ns }
         Record::Agent(status) => AgentChanged { status, datacenter: cluster.datacenter_name(context.slot).to_owned() }
         Record::Service(id, status) => ServiceChanged { service: service(id), status }
         Record::ResolverStarted(is_probe) => ResolverStarted { role: if is_probe { Resolver::Probe } else { Resolver::Application } }

@@ -311,6 +311,8 @@ lines! {
     AgentChanged "agent state" { status: AgentState, datacenter: String }
     ServiceChanged "service state" { service: String, status: ServiceState }
     RpcReach "rpc reach" { reachable: usize, servers: usize, unreachable: Spaced }
+    LeaderReach "leader reach" { connected: bool }
+    ServersChanged "servers changed" { datacenter: String, failover_ns: Nanos }
     ResolverStarted "resolver started" { role: Resolver }
     ApplicationsStopped "applications stopped" {}
     CheckChanged "check changed" { service: String, status: Health }

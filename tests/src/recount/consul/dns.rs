@@ -26,6 +26,8 @@ struct Wrong {
     since: u64,
     is_stale: bool,
     needs_gossip: bool,
+    /// Whether the resolver's first answer was already wrong.
+    is_partial: bool,
     due: u64,
 }
 
@@ -44,6 +46,8 @@ pub struct Dns {
     /// The latest answer, by resolver and service.
     answers: BTreeMap<(String, String), BTreeSet<String>>,
     observations: BTreeMap<(String, Key), Observation>,
+    /// The resolvers whose answers do not count, with the reason and since when.
+    absences: BTreeMap<String, (State, u64)>,
     /// The length and start of the longest missing period, once there is any answer.
     longest_missing: Option<(u64, u64)>,
 }
@@ -66,12 +70,17 @@ impl Dns {
         let (agent, now) = (&truth.agents[slot], truth.now);
         let is_up = agent.status == "up";
         if !is_up || agent.is_isolated {
-            self.forget(
-                truth,
-                slot,
-                if is_up { State::Partitioned } else { State::Stopped },
-                recount,
-            );
+            let state = if is_up { State::Partitioned } else { State::Stopped };
+            self.absences.entry(slot.to_owned()).or_insert((state, now));
+            if agent.is_probe && agent.status == "down" {
+                self.stop(truth, slot, recount);
+            }
+        } else if let Some(absence @ (_, since)) = self.absences.remove(slot) {
+            for (name, service) in &truth.services {
+                if now - since > time(service, "dns_ttl_ns").max(truth.query_interval) {
+                    self.forget(truth, (slot, name), absence, recount);
+                }
+            }
         }
         for (name, status) in &agent.services {
             let key = (name.clone(), agent.name.clone());
@@ -107,10 +116,17 @@ impl Dns {
         let hangs = || line.time - line.number("sent_ns") > SECOND;
         match line.what() {
             "dns answer" => {
-                self.answers.insert((line.slot().to_owned(), service), words(line, "listed"));
+                let of = (line.slot().to_owned(), service);
+                let is_first = self.answers.insert(of.clone(), words(line, "listed")).is_none();
                 self.longest_missing = self.longest_missing.max(Some((0, 0)));
                 self.compare_all(truth, true, recount);
+                for ((resolver, key), seen) in self.observations.iter_mut().filter(|_| is_first) {
+                    let wrong =
+                        seen.wrong.as_mut().filter(|_| (resolver, &key.0) == (&of.0, &of.1));
+                    wrong.into_iter().for_each(|wrong| wrong.is_partial = true);
+                }
             }
+            "applications stopped" => self.stop(truth, line.slot(), recount),
             "dns slow" | "dns failed" | "dns unanswered" => {
                 recount.count("dns.hanging", hangs().into());
                 let subject = format!("{service} on {}", line.slot());
@@ -147,6 +163,9 @@ impl Dns {
     fn compare_all(&mut self, truth: &Truth, is_answer: bool, recount: &mut Recount) {
         let now = truth.now;
         for ((resolver, name), answer) in &self.answers {
+            if self.absences.contains_key(resolver) {
+                continue;
+            }
             let (own, service) = (&truth.agents[resolver], &truth.services[name]);
             for (key, instance) in self.instances.iter().filter(|(key, _)| key.0 == *name) {
                 let host = &truth.agents[&instance.slot];
@@ -162,7 +181,7 @@ impl Dns {
                     + if needs_gossip { truth.detection } else { 0 }
                     + SLACK;
                 let seen = self.observations.entry((resolver.clone(), key.clone())).or_default();
-                let who = Who { truth, resolver, service: name, slot: &instance.slot };
+                let who = Who { truth, now, resolver, service: name, slot: &instance.slot };
                 match &mut seen.wrong {
                     _ if is_stale == is_usable => {
                         let state = if is_answer { State::Met } else { State::Superseded };
@@ -174,7 +193,13 @@ impl Dns {
                     }
                     Some(_) => {}
                     None => {
-                        seen.wrong = Some(Wrong { since: now, is_stale, needs_gossip, due });
+                        seen.wrong = Some(Wrong {
+                            since: now,
+                            is_stale,
+                            needs_gossip,
+                            is_partial: false,
+                            due,
+                        });
                         if is_usable && !is_answer {
                             seen.recovery = Some((now, now));
                         }
@@ -187,11 +212,27 @@ impl Dns {
         }
     }
 
-    /// Ends everything that a resolver observes.
-    fn forget(&mut self, truth: &Truth, resolver: &str, state: State, recount: &mut Recount) {
-        self.answers.retain(|(slot, _), _| slot != resolver);
-        for ((_, key), seen) in self.observations.iter_mut().filter(|(of, _)| of.0 == resolver) {
-            let who = Who { truth, resolver, service: &key.0, slot: &self.instances[key].slot };
+    /// Ends everything that a resolver observes, because it or the run has stopped.
+    fn stop(&mut self, truth: &Truth, resolver: &str, recount: &mut Recount) {
+        let end = self.absences.get(resolver).copied().unwrap_or((State::Pending, truth.now));
+        for service in truth.services.keys() {
+            self.forget(truth, (resolver, service), end, recount);
+        }
+    }
+
+    /// Ends what a resolver observes about a service, with a state at a time.
+    fn forget(
+        &mut self,
+        truth: &Truth,
+        (resolver, service): (&str, &str),
+        (state, now): (State, u64),
+        recount: &mut Recount,
+    ) {
+        self.answers.remove(&(resolver.to_owned(), service.to_owned()));
+        let all = self.observations.iter_mut();
+        for ((_, key), seen) in all.filter(|((slot, key), _)| slot == resolver && key.0 == service)
+        {
+            let who = Who { truth, now, resolver, service, slot: &self.instances[key].slot };
             self.longest_missing = self.longest_missing.max(seen.end_wrong(&who, state, recount));
             seen.end_recovery(&who, recount);
         }
@@ -200,7 +241,7 @@ impl Dns {
     /// Handles the end of the run.
     pub fn end(&mut self, truth: &Truth, recount: &mut Recount) {
         for slot in truth.agents.keys() {
-            self.forget(truth, slot, State::Pending, recount);
+            self.stop(truth, slot, recount);
         }
         for (key, instance) in &mut self.instances {
             instance.end_wait(&key.0, truth.now, false, recount);
@@ -218,6 +259,8 @@ impl Dns {
 /// The resolver and the instance of an observation.
 struct Who<'a> {
     truth: &'a Truth,
+    /// The time at which the observation changes.
+    now: u64,
     resolver: &'a str,
     service: &'a str,
     slot: &'a str,
@@ -239,7 +282,7 @@ impl Observation {
         state: State,
         recount: &mut Recount,
     ) -> Option<(u64, u64)> {
-        let (Wrong { since, is_stale, due, .. }, now) = (self.wrong.take()?, who.truth.now);
+        let (Wrong { since, is_stale, is_partial, due, .. }, now) = (self.wrong.take()?, who.now);
         let is_missed = state != State::Met && now > due;
         recount.expectation("dns", if is_missed { State::Missed } else { state });
         recount.count("dns.missed", is_missed.into());
@@ -247,7 +290,7 @@ impl Observation {
         let is_infinite = is_missed || state == State::Pending;
         let length = (has_ended || !is_infinite).then_some(now - since);
         if is_stale {
-            if is_infinite || has_ended && now > since {
+            if is_infinite || has_ended && now > since && (!is_partial || now > due) {
                 recount.samples.push(who.sample("dns.stale_time", since, length));
             }
             return None;

@@ -19,24 +19,33 @@ struct Holding {
 }
 
 /// A period without a working holder.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Gap {
     since: u64,
-    /// The index of the holding that failed.
-    failed: usize,
-    /// Whether some contender could take over, as pairs of a time and the new value.
-    successors: Vec<(u64, bool)>,
+    /// The holder that failed, unless the lock has yet to be acquired.
+    failed: Option<String>,
+    /// When a holder worked again.
+    until: Option<u64>,
+    /// The time with running contenders up to `updated`, and whether there were any then.
+    waited: u64,
+    updated: u64,
+    has_contenders: bool,
+    /// Whether none of those could reach the leader.
+    is_stuck: bool,
+    due: u64,
 }
 
 /// One lock in one datacenter.
 #[derive(Debug, Default)]
 struct Lock {
-    contenders: BTreeSet<String>,
+    datacenter: String,
+    /// Whether each node that has ever contended still does.
+    contenders: BTreeMap<String, bool>,
     holdings: Vec<Holding>,
     freed: BTreeSet<Session>,
     /// The index of the holding that works.
     worker: Option<usize>,
-    gap: Option<Gap>,
+    gaps: Vec<Gap>,
     /// The start and end of each period with two holders.
     overlaps: Vec<(u64, Option<u64>)>,
 }
@@ -45,39 +54,57 @@ struct Lock {
 #[derive(Debug, Default)]
 pub struct Locks(BTreeMap<(String, String), Lock>);
 
-/// Returns whether a contender has no reason to lose a lock.
-fn is_healthy(truth: &Truth, lock: &str, slot: &str) -> bool {
+/// Returns whether a contender's agent runs and the services that its session checks are up.
+fn is_running(truth: &Truth, lock: &str, slot: &str) -> bool {
     let agent = &truth.agents[slot];
     let passes =
         |name: &String| agent.services.get(name).is_some_and(|s| s == "up" || s == "warning");
-    agent.status != "down"
-        && !agent.lacks_majority
-        && list(&truth.locks[lock], "checks").iter().all(passes)
+    agent.status != "down" && list(&truth.locks[lock], "checks").iter().all(passes)
+}
+
+/// Returns whether a contender has no reason to lose a lock.
+fn is_healthy(truth: &Truth, lock: &str, slot: &str) -> bool {
+    let agent = &truth.agents[slot];
+    is_running(truth, lock, slot) && (!agent.lacks_majority || agent.reaches_leader == Some(true))
 }
 
 /// Returns the time within which Consul should free a failed holder's lock.
 fn release_due(truth: &Truth, lock: &str) -> u64 {
     let ttl = time(&truth.locks[lock], "ttl_ns");
-    SLACK + if ttl > 0 { 2 * ttl } else { truth.detection }
+    if ttl > 0 { 2 * ttl } else { truth.detection }
 }
 
 /// Returns the time within which another contender should have the lock.
 fn failover_due(truth: &Truth, lock: &str) -> u64 {
     let pauses = ["lock_delay_ns", "retry_interval_ns", "restart_delay_ns"];
-    release_due(truth, lock) + pauses.map(|key| time(&truth.locks[lock], key)).iter().sum::<u64>()
+    let pauses: u64 = pauses.map(|key| time(&truth.locks[lock], key)).iter().sum();
+    let checks = list(&truth.locks[lock], "checks");
+    let check = checks.iter().map(|name| time(&truth.services[name], "check_ns")).max();
+    check.unwrap_or(0) + release_due(truth, lock) + pauses + SLACK
 }
 
 impl Gap {
-    /// Records the state of the failover, which is missed if a successor has waited too long.
-    fn end(&self, truth: &Truth, lock: &str, state: State, recount: &mut Recount) -> State {
-        let ends = self.successors.iter().skip(1).map(|step| step.0).chain([truth.now]);
-        let steps = self.successors.iter().zip(ends).filter(|(step, _)| step.1);
-        let waited: u64 = steps.map(|(step, end)| end - step.0).sum();
-        let is_missed = state != State::Met && waited > failover_due(truth, lock);
-        let state = if is_missed { State::Missed } else { state };
-        recount.count("locks.missed", is_missed.into());
+    /// Records the state and the length of the failover. `first` is the lock's first contender.
+    fn record(&self, now: u64, lock: &str, first: &str, recount: &mut Recount) {
+        let is_open = self.until.is_none() && self.has_contenders;
+        let waited = self.waited + if is_open { now - self.updated } else { 0 };
+        let state = match self.until {
+            _ if waited > self.due || is_open && self.is_stuck => State::Missed,
+            _ if self.failed.is_none() => return,
+            Some(until) if until == self.since => return,
+            Some(_) => State::Met,
+            None if is_open => State::Pending,
+            None => State::Stopped,
+        };
+        for metric in ["locks.missed", "problems.locks"] {
+            recount.count(metric, (state == State::Missed).into());
+        }
         recount.expectation("failovers", state);
-        state
+        if state != State::Stopped {
+            let slot = self.failed.as_deref().unwrap_or(first);
+            let value = self.until.map(|until| until - self.since);
+            recount.samples.push(sample("locks.failover_time", lock, slot, self.since, value));
+        }
     }
 }
 
@@ -110,33 +137,56 @@ impl Lock {
         }
     }
 
-    fn update(&mut self, truth: &Truth, name: &str, recount: &mut Recount) {
+    fn update(&mut self, truth: &Truth, name: &str) {
         let now = truth.now;
-        let can_work =
-            |slot: &str| truth.agents[slot].status == "up" && is_healthy(truth, name, slot);
+        let can_work = |slot: &str| {
+            let agent = &truth.agents[slot];
+            agent.status == "up"
+                && agent.reaches_leader == Some(true)
+                && is_running(truth, name, slot)
+        };
         for holding in self.holdings.iter_mut().filter(|holding| holding.acts) {
             let has_failed = self.freed.contains(&holding.session) || !can_work(&holding.slot);
             holding.failed_at = holding.failed_at.or(Some(now)).filter(|_| has_failed);
         }
-        let worker = self.holdings.iter().position(|holding| holding.failed_at.is_none());
-        if let (Some(failed), None) = (self.worker, worker) {
-            self.gap = Some(Gap { since: now, failed, successors: Vec::new() });
-        }
-        self.worker = worker;
-        if let Some(gap) = self.gap.take_if(|_| worker.is_some()) {
-            let state = if worker == Some(gap.failed) { State::Superseded } else { State::Met };
-            gap.end(truth, name, state, recount);
-            let (slot, value) = (&self.holdings[gap.failed].slot, Some(now - gap.since));
-            let time = sample("locks.failover_time", name, slot, gap.since, value);
-            recount.samples.extend((now > gap.since).then_some(time));
-        }
-        if let Some(gap) = &mut self.gap {
-            gap.successors.push((now, self.contenders.iter().any(|slot| can_work(slot))));
-        }
+        self.update_gap(truth, name);
         match (self.holdings.iter().filter(|h| h.acts).count() > 1, self.overlaps.last_mut()) {
             (true, None | Some((_, Some(_)))) => self.overlaps.push((now, None)),
             (false, Some((_, end @ None))) => *end = Some(now),
             _ => {}
+        }
+    }
+
+    /// Starts, continues or ends the period without a working holder.
+    fn update_gap(&mut self, truth: &Truth, name: &str) {
+        let now = truth.now;
+        let worker = self.holdings.iter().position(|holding| holding.failed_at.is_none());
+        let previous = std::mem::replace(&mut self.worker, worker);
+        let running = self.contenders.iter().filter(|(s, on)| **on && is_running(truth, name, s));
+        let reach: Vec<bool> =
+            running.filter_map(|(s, _)| truth.agents[s].reaches_leader).collect();
+        let is_vacant = self.gaps.last().is_some_and(|gap| gap.until.is_none());
+        if !is_vacant && (worker.is_some() || previous.is_none() && reach.is_empty()) {
+            return;
+        }
+        if !is_vacant && self.gaps.last().is_none_or(|gap| gap.until != Some(now)) {
+            self.gaps.push(Gap { since: now, updated: now, ..Gap::default() });
+        }
+        let gap = self.gaps.last_mut().expect("a gap");
+        gap.failed = gap.failed.take().or(previous.map(|i| self.holdings[i].slot.clone()));
+        gap.waited += if gap.has_contenders { now - gap.updated } else { 0 };
+        (gap.updated, gap.until) = (now, worker.map(|_| now));
+        (gap.has_contenders, gap.is_stuck) = (!reach.is_empty(), !reach.contains(&true));
+        if reach.is_empty() && previous.or(worker).is_none() {
+            return;
+        }
+        let due = failover_due(truth, name);
+        gap.due = gap.due.max(due);
+        if let Some((at, failover)) = truth.server_changes.get(&self.datacenter) {
+            let repair = failover + release_due(truth, name);
+            if gap.waited <= gap.due && at + repair >= gap.since {
+                gap.due = gap.due.max(due + repair);
+            }
         }
     }
 
@@ -150,21 +200,18 @@ impl Lock {
                 recount.samples.push(sample("locks.stop_time", name, slot, since, None));
             }
         }
-        let Some(gap) = &self.gap else { return };
-        let has_successor = gap.successors.last().is_some_and(|step| step.1);
-        let state = if has_successor { State::Pending } else { State::Stopped };
-        if gap.end(truth, name, state, recount) != State::Stopped {
-            let slot = &self.holdings[gap.failed].slot;
-            recount.samples.push(sample("locks.failover_time", name, slot, gap.since, None));
+        for gap in &self.gaps {
+            let first = self.contenders.keys().next().expect("a contender");
+            gap.record(truth.now, name, first, recount);
         }
     }
 }
 
 impl Locks {
     /// Starts and ends failovers and overlaps after any change.
-    pub fn update(&mut self, truth: &Truth, recount: &mut Recount) {
+    pub fn update(&mut self, truth: &Truth) {
         for ((name, _), lock) in &mut self.0 {
-            lock.update(truth, name, recount);
+            lock.update(truth, name);
         }
     }
 
@@ -175,14 +222,15 @@ impl Locks {
             |name: &&String| *name == line.text("lock") || line.what() == "applications stopped";
         for name in truth.locks.keys().filter(is_meant) {
             let datacenter = truth.agents[slot].datacenter.clone();
-            let lock = self.0.entry((name.clone(), datacenter)).or_default();
+            let new = || Lock { datacenter: datacenter.clone(), ..Lock::default() };
+            let lock = self.0.entry((name.clone(), datacenter.clone())).or_insert_with(new);
             match line.what() {
                 "lock wanted" => {
-                    lock.contenders.insert(slot.to_owned());
+                    lock.contenders.insert(slot.to_owned(), true);
                     lock.stop(truth, name, slot, true, recount);
                 }
                 "lock abandoned" | "applications stopped" => {
-                    lock.contenders.remove(slot);
+                    lock.contenders.entry(slot.to_owned()).and_modify(|contends| *contends = false);
                     lock.stop(truth, name, slot, false, recount);
                 }
                 "lock acquired" => {
@@ -205,7 +253,7 @@ impl Locks {
                 }
                 _ => {}
             }
-            lock.update(truth, name, recount);
+            lock.update(truth, name);
         }
     }
 
@@ -226,8 +274,9 @@ impl Locks {
         }
         recount.count("locks.acquired", acquired);
         recount.count("locks.overlaps", overlaps().count() as u64);
-        recount.count("locks.lost", 0);
-        recount.count("locks.missed", 0);
+        for metric in ["locks.lost", "locks.missed", "problems.locks"] {
+            recount.count(metric, 0);
+        }
     }
 }
 

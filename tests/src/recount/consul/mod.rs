@@ -11,7 +11,7 @@ use super::{Line, MetricFamily, Recount, Sample, World, deadlines::Deadline, lin
 
 /// The metrics that this family recomputes. It cannot recompute `dns.queries` and `dns.query_time`,
 /// because traces omit routine queries. It does not split `dns.stale_time` into stages.
-pub const METRICS: [&str; 15] = [
+pub const METRICS: [&str; 16] = [
     "dns.stale_time",
     "dns.missing_time",
     "dns.recovery_time",
@@ -27,6 +27,7 @@ pub const METRICS: [&str; 15] = [
     "locks.lost",
     "locks.overlaps",
     "locks.missed",
+    "problems.locks",
 ];
 
 const SECOND: u64 = 1_000_000_000;
@@ -47,6 +48,9 @@ struct Agent {
     is_isolated: bool,
     lacks_majority: bool,
     unreachable: BTreeSet<String>,
+    /// For a contender, once the servers have started: whether it can reach the leader.
+    reaches_leader: Option<bool>,
+    is_probe: bool,
 }
 
 /// The definitions and the true state of all nodes.
@@ -62,6 +66,8 @@ struct Truth {
     started: BTreeSet<String>,
     /// The time within which gossip should detect a failed node.
     detection: u64,
+    /// When each datacenter's servers last changed, and how long agents may take to get over it.
+    server_changes: BTreeMap<String, (u64, u64)>,
 }
 
 /// Returns a time in a definition, or 0 if it is not set.
@@ -127,6 +133,15 @@ impl Truth {
                 agent.lacks_majority = line.number("reachable") <= line.number("servers") / 2;
                 agent.unreachable = words(line, "unreachable");
             }
+            "leader reach" => agent.reaches_leader = Some(line.flag("connected")),
+            "servers changed" => {
+                let change = (line.time, line.number("failover_ns"));
+                self.server_changes.insert(line.text("datacenter").to_owned(), change);
+            }
+            "resolver started" => {
+                agent.is_probe = line.text("role") == "probe";
+                return false;
+            }
             _ => return false,
         }
         true
@@ -149,7 +164,7 @@ impl MetricFamily for Consul {
         } else if line.kind() == "other" {
             if self.truth.apply(world, line) {
                 self.dns.update(&self.truth, line.slot(), recount);
-                self.locks.update(&self.truth, recount);
+                self.locks.update(&self.truth);
             } else {
                 self.dns.line(&self.truth, line, recount);
                 self.locks.line(&self.truth, line, recount);

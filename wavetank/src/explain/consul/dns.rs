@@ -236,8 +236,13 @@ fn lag(
 
 /// Explains why a resolver's answer kept a failed instance.
 pub(super) fn stale(all: &Servers<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
-    let resolver = all.run.slot(problem.observers.first()?)?;
-    lag(all, split(all.run, &problem.subject)?, resolver, problem, true, steps)
+    let instance @ (_, slot) = split(all.run, &problem.subject)?;
+    // A period that no resolver measured is explained as the leader's own agent would see it.
+    let resolver = match problem.observers.first() {
+        Some(observer) => all.run.slot(observer)?,
+        None => all.leader(all.home(slot), problem.from_ns).unwrap_or(slot),
+    };
+    lag(all, instance, resolver, problem, true, steps)
 }
 
 /// Explains why a resolver's answer lacked a healthy instance.

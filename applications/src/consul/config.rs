@@ -122,15 +122,18 @@ impl Config {
             |consul: Version, nomad: Version| version >= if is_consul { consul } else { nomad };
         let consul_since = |first: Version| is_consul && version >= first;
         let backported = |minor, patch| (version.0, version.1) == (1, minor) && version.2 >= patch;
+        // The Nomad releases with Raft 1.3.9, which 1.3.7 and 1.4.2 replaced with Raft 1.3.11.
+        let has_raft_1_3_9 = !is_consul && matches!(version, (1, 3, 3..=6) | (1, 4, 0..=1));
         let legacy_peers = version < (0, 7, 0);
         Self {
             product,
             raft: raft::Config {
                 pre_vote: since((1, 20, 0), (1, 9, 0)),
                 nonvoters_campaign: !since((1, 11, 2), (1, 3, 0)),
-                checks_candidates: since((1, 13, 0), (1, 4, 0)),
-                ignores_nonvoter_terms: consul_since((1, 13, 0)) && version < (1, 13, 4),
-                caps_heartbeat_backoff: since((1, 13, 4), (1, 5, 0)),
+                checks_candidates: since((1, 13, 0), (1, 3, 3)),
+                ignores_nonvoter_terms: consul_since((1, 13, 0)) && version < (1, 13, 4)
+                    || has_raft_1_3_9,
+                caps_heartbeat_backoff: since((1, 13, 4), (1, 3, 7)) && !has_raft_1_3_9,
                 needs_peers: legacy_peers,
                 snapshot_interval: if is_consul { 30 * SECOND } else { 2 * MINUTE },
                 snapshot_threshold: if is_consul { 16_384 } else { 8192 },

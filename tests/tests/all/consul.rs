@@ -2,9 +2,12 @@
 //! Raft's safety properties. `docs/accuracy.md` describes the measurements.
 
 use rayon::prelude::*;
-use wavetank_applications::raft::PlantedBug;
-use wavetank_protocol::rng::{Rng, chacha};
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
+use wavetank_applications::raft::{PlantedBug, Raft, Server};
+use wavetank_protocol::{
+    Time,
+    rng::{Rng, chacha},
+};
+use wavetank_sim_core::{Slot, cluster::Simulation, outcome::Outcome};
 
 use crate::common::plan_of;
 
@@ -582,13 +585,16 @@ fn wiping_all_disks_loses_committed_writes() {
     );
 }
 
-/// Checks safety under random faults, and that a leader is elected afterward. Dead server cleanup
-/// and leaves also change the Raft configuration. `RAFT_CASES` sets the number of scenarios.
+/// Checks safety under random faults, and that a leader commits afterward if one can be elected.
+/// Dead server cleanup and leaves also change the Raft configuration. `RAFT_CASES` sets the number
+/// of scenarios.
 #[test]
 fn raft_is_safe_under_random_faults() {
     let cases = std::env::var("RAFT_CASES").map_or(60, |cases| cases.parse().expect("a number"));
-    let failure = (0..cases).into_par_iter().find_map_first(|seed| random_faults(seed, None).err());
-    assert_eq!(failure, None);
+    let results = (0..cases).into_par_iter().map(|seed| random_faults(seed, None));
+    let are_due = results.collect::<Result<Vec<bool>, _>>().unwrap_or_else(|text| panic!("{text}"));
+    let due = are_due.into_iter().filter(|is_due| *is_due).count() as u64;
+    assert!(100 * due >= 95 * cases, "liveness was checked in only {due} of {cases} cases");
 }
 
 #[test]
@@ -607,14 +613,31 @@ fn each_check_catches_a_planted_bug() {
     }
 }
 
-/// Runs a random scenario, and describes it if it is unsafe or ends without a leader.
-fn random_faults(seed: u64, bug: Option<PlantedBug>) -> Result<(), String> {
+/// Returns whether a quorum of the running servers would vote for one of them. Otherwise, only an
+/// operator can restore a leader, as when a server with the latest log has removed itself.
+fn can_elect(servers: &[&Raft], checks_candidates: bool) -> bool {
+    servers.iter().any(|candidate| {
+        let grants = |voter: &Server| {
+            servers.iter().filter(|raft| raft.id() == voter.id).any(|raft| {
+                let known = raft.configuration();
+                raft.storage().last() <= candidate.storage().last()
+                    && (!checks_candidates || known.0.is_empty() || known.has_vote(candidate.id()))
+            })
+        };
+        let own = candidate.configuration();
+        own.has_vote(candidate.id()) && own.voters().filter(grants).count() >= own.quorum()
+    })
+}
+
+/// Runs a random scenario, and returns whether a leader is due at its end. Describes the scenario
+/// if it is unsafe or lacks that leader.
+fn random_faults(seed: u64, bug: Option<PlantedBug>) -> Result<bool, String> {
     let mut rng = chacha(seed, 0);
     let mut choose = |options: &[&'static str]| options[rng.below(options.len() as u32) as usize];
     let product =
         choose(&["consul 1.4.0", "consul 1.7.3", "consul 1.13.4", "consul 1.21.0", "nomad 1.11.3"]);
     let servers = choose(&["3", "4", "5"]).parse().expect("a number");
-    let (mut timeline, mut leaves) = (Vec::new(), false);
+    let mut timeline = Vec::new();
     for _ in 0..6 {
         let who =
             choose(&["leader", "leader", "{pick: 1}", "{pick: 2}", "{nodes: followers, pick: 1}"]);
@@ -629,7 +652,6 @@ fn random_faults(seed: u64, bug: Option<PlantedBug>) -> Result<(), String> {
             "for: LENGTH, block: {nodes: WHO, port: rpc, direction: in}",
             "for: LENGTH, delay: {nodes: WHO, latency: 400ms, jitter: 400ms}",
         ]);
-        leaves |= fault.contains("leave");
         timeline.push(format!(
             "at: {{from: 1s, to: 30s}}, {}",
             fault.replace("WHO", who).replace("LENGTH", length)
@@ -638,10 +660,17 @@ fn random_faults(seed: u64, bug: Option<PlantedBug>) -> Result<(), String> {
     let cluster = cluster(product, servers, 0, "raft_multiplier: 1, writers: 2");
     let timeline: Vec<&str> = timeline.iter().map(String::as_str).collect();
     let mut plan = plan_of(&cluster, "latency: 1ms", "3m", &timeline);
-    plan.cluster.servers.as_mut().expect("servers").config.raft.planted_bug = bug;
-    let run = Simulation::run(&plan, seed);
-    let problem = match (count(&run, "raft.violations"), has_leader(&run) || leaves) {
-        (0, true) => return Ok(()),
+    let config = &mut plan.cluster.servers.as_mut().expect("servers").config.raft;
+    config.planted_bug = bug;
+    let checks_candidates = config.checks_candidates;
+    let mut simulation = Simulation::new(&plan, seed);
+    simulation.advance(Time(plan.duration));
+    let agents = simulation.programs().expect("agents");
+    let rafts: Vec<&Raft> = (0..servers).filter_map(|slot| agents.raft(Slot(slot))).collect();
+    let is_due = can_elect(&rafts, checks_candidates);
+    let is_live = rafts.iter().filter(|raft| raft.is_stable()).count() == 1;
+    let problem = match (count(&simulation.finish(), "raft.violations"), is_live || !is_due) {
+        (0, true) => return Ok(is_due),
         (0, false) => "no leader",
         _ => "unsafe",
     };

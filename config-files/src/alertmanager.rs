@@ -11,7 +11,7 @@ use std::{
 
 use wavetank_applications::Config;
 use wavetank_protocol::time::MINUTE;
-use wavetank_scenarios::{ConfigKey, ConfigValue, Problems};
+use wavetank_scenarios::{ConfigKey, ConfigValue, Problems, Software};
 
 use crate::{
     ExportOptions, ExportResult, Exported, File, Imported, NoteKind, Origin, Pool, Product,
@@ -93,9 +93,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             read_flags(file, &mut builder, &mut state);
         }
     }
-    if let Some(release) = crate::release::of_alertmanager(files) {
-        builder.set_cluster_key("release", &release);
-    }
+    crate::release::read(files, &[Software::Alertmanager], &mut builder);
     let has_operator = state.pods.is_some();
     add_operator_peers(&mut builder, &mut state);
     builder.size = state.size(files);

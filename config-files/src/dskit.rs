@@ -18,7 +18,7 @@ use std::{
 
 use wavetank_applications::Config;
 use wavetank_protocol::formulas::suspicion_limits;
-use wavetank_scenarios::{ConfigValue, Problems};
+use wavetank_scenarios::{ConfigValue, Problems, Software};
 
 use crate::{
     ExportOptions, ExportResult, Exported, File, Form, Imported, NoteKind, Origin, Pool, Product,
@@ -178,6 +178,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     }
     ring.finish(values.and_then(|values| values.program()), &mut builder);
     store.finish(&mut builder);
+    crate::release::read(files, &[Software::Mimir, Software::Loki, Software::Tempo], &mut builder);
     if !sets_memberlist && !builder.sources.has_problems() {
         let help = "to simulate the defaults, run `wavetank run --preset dskit`; for a Helm chart, \
             import the output of `helm template`";

@@ -1,46 +1,63 @@
 //! Finds a product's release in image tags and version fields.
 
-use wavetank_applications::app::Kind;
-use wavetank_scenarios::Release;
+use wavetank_scenarios::{Release, Software};
 
 use crate::{
     File,
-    source_files::{Node, SourceFiles},
+    import_builder::ImportBuilder,
+    source_files::{Node, SourceFiles, SourceSpan, span},
     yaml,
 };
 
-/// Returns the first Alertmanager release that the files name. Tags such as `latest` name none.
-pub fn of_alertmanager(files: &[File<'_>]) -> Option<String> {
-    let mut versions = Vec::new();
+/// Sets `cluster.release` to the first release of these products that the files name. If there are
+/// several products, the value starts with the product's name.
+pub fn read(files: &[File<'_>], products: &[Software], builder: &mut ImportBuilder<'_>) {
+    let found = products.iter().find_map(|&software| Some((software, find(files, software)?)));
+    let Some((software, (mut text, at))) = found else { return };
+    if products.len() > 1 {
+        text = format!("{} {text}", software.name().to_lowercase());
+    }
+    builder.set_cluster_key("release", &text);
+    builder.mark_as_read("release", "image", at);
+}
+
+/// Returns the first release that the files name, and its location. Tags such as `latest` name none.
+fn find(files: &[File<'_>], software: Software) -> Option<(String, SourceSpan)> {
+    let (name, mut versions) = (software.name().to_lowercase(), Vec::new());
+    let image = format!("{name}:");
     for (file, File { text, .. }) in files.iter().enumerate() {
         // A command line need not be YAML, so its errors are dropped.
         for root in yaml::documents(&mut SourceFiles::new(files), file).iter().flatten() {
-            collect_fields(root, &mut versions);
+            collect_fields(root, &name, &mut versions);
         }
         let code = text.lines().filter_map(|line| line.split('#').next());
         let words = code.flat_map(|line| line.split([' ', '"', '\'', ',', '}', '@']));
-        let tags = words.filter_map(|word| Some(word.split_once("alertmanager:")?.1));
-        versions.extend(tags.map(str::to_owned));
+        versions.extend(words.filter_map(|word| {
+            let (tag, end) = (word.split_once(&image)?.1, text.find(word)? + word.len());
+            Some((tag.to_owned(), span(file, end - tag.len()..end)))
+        }));
     }
-    versions.into_iter().find(|text| Release::parse(text, Kind::Alertmanager).is_some())
+    versions.into_iter().find(|(text, _)| Release::parse(text, software).is_some())
 }
 
-/// Collects the Prometheus Operator's `version` and the image tags in Helm values.
-fn collect_fields(node: &Node, versions: &mut Vec<String>) {
-    let text = |path: &[&str]| path.iter().try_fold(node, |node, key| node.get(key))?.text();
-    let is_resource = text(&["kind"]) == Some("Alertmanager");
-    let is_image = text(&["repository"]).is_some_and(|name| name.ends_with("alertmanager"));
-    let found = [
-        text(&["spec", "version"]).filter(|_| is_resource),
-        text(&["tag"]).filter(|_| is_image),
-        text(&["image", "tag"]).filter(|_| node.get("replicaCount").is_some()),
-        text(&["alertmanager", "image", "tag"]),
-        text(&["alertmanagerSpec", "version"]),
-        text(&["alertmanagerSpec", "image", "tag"]),
-    ];
-    versions.extend(found.into_iter().flatten().map(str::to_owned));
+/// Collects the image tags in Helm values, and the Prometheus Operator's `version`.
+fn collect_fields(node: &Node, name: &str, versions: &mut Vec<(String, SourceSpan)>) {
+    let get = |path: &[&str]| path.iter().try_fold(node, |node, key| node.get(key));
+    let text = |key| node.get(key).and_then(Node::text);
+    let is_image = text("repository").is_some_and(|repository| repository.ends_with(name));
+    let mut found = vec![get(&["tag"]).filter(|_| is_image), get(&[name, "image", "tag"])];
+    if name == "alertmanager" {
+        found.extend([
+            get(&["spec", "version"]).filter(|_| text("kind") == Some("Alertmanager")),
+            get(&["image", "tag"]).filter(|_| node.get("replicaCount").is_some()),
+            get(&["alertmanagerSpec", "version"]),
+            get(&["alertmanagerSpec", "image", "tag"]),
+        ]);
+    }
+    let located = |node: &Node| Some((node.text()?.to_owned(), node.span));
+    versions.extend(found.into_iter().flatten().filter_map(located));
     for child in node.children() {
-        collect_fields(child, versions);
+        collect_fields(child, name, versions);
     }
 }
 
@@ -58,7 +75,8 @@ mod tests {
             ("--cluster.peer=alertmanager:9094", None),
             ("kind: Prometheus\nspec: {version: v0.27.0}", None),
         ] {
-            assert_eq!(of_alertmanager(&[File { name: "f", text }]).as_deref(), release, "{text}");
+            let found = find(&[File { name: "f", text }], Software::Alertmanager);
+            assert_eq!(found.map(|(_, at)| &text[at.range()]), release, "{text}");
         }
     }
 }

@@ -12,7 +12,7 @@ cluster:
   preset: consul-lan
   start: empty
   retry_join: none
-  config: {replay_on_join: true}
+  config: {replay_on_join: true, lifeguard: none}
   groups:
     - {name: n, nodes: 2}
     - {name: client, nodes: 1, start: stopped}

@@ -10,6 +10,7 @@ seeds: 10
 duration: 2m
 cluster:
   preset: consul-lan
+  config: {lifeguard: none}
   groups:
     - {name: n1, nodes: 1}
     - {name: n2, nodes: 1, labels: {app: web3}}

@@ -50,7 +50,7 @@ pub use lower::{
 pub use overrides::{Overrides, server_setting, server_setting_maximum};
 pub use problem::{Problem, Problems, Severity, SourceMap, SourceSpan};
 pub use read::FileReader;
-pub use release::Release;
+pub use release::{Release, Software};
 pub use schema::schema;
 pub use secrets::is_secret;
 pub use spell::nearest;

@@ -46,3 +46,15 @@ fn import_errors_do_not_mention_a_simulation() {
     shell.write("bad.hcl", "gossip_lan { gossip_interval = 5 }");
     assert!(shell.run("import bad.hcl").err.ends_with("found 1 error\n"));
 }
+
+#[test]
+fn an_image_tag_of_a_release_that_is_not_simulated_gets_a_warning() {
+    let shell = Shell::new();
+    let service =
+        "services:\n  a:\n    image: grafana/loki:2.9.4\n    command: -memberlist.join=a\n";
+    shell.write("compose.yaml", service);
+    for command in ["import compose.yaml", "run --config compose.yaml --nodes 3 --seeds 1"] {
+        let err = shell.run(command).err;
+        assert!(err.contains("Loki 2.9.4 sends") && err.contains("compose.yaml:3:"), "{err}");
+    }
+}

@@ -204,7 +204,7 @@ pub(crate) const NON_PLAIN_KEYS: &[Key] = keys! {
     "encryption" default "none": ValueType::Definition("encryption"), "Encryption of UDP packets and TCP connections. Keys are identified by number.";
     "label" otherwise "none": ValueType::Definition("label"), "Cluster label, up to 255 bytes.";
     "compat" default "head": ValueType::Definition("compat"), "memberlist version to emulate: `head` for the latest release, or `0.2` for 0.2.2.";
-    "release" otherwise "Alertmanager 0.34, Docker 29.7": ValueType::Definition("release"), "Alertmanager or Docker release to emulate, such as `0.25.0`. Provides the defaults for `compat` and `before_0_32`, or for `before_29` and `keep_failed`.";
+    "release" otherwise "the newest release": ValueType::Definition("release"), "Release of the preset's product, such as `0.25.0`, or `loki 3.4.0` for `dskit`. Provides the defaults for settings that differ between releases, such as `compat`. Consul and Nomad use `version` instead.";
     "lifeguard" default "all": ValueType::Definition("lifeguard"), "Lifeguard components to enable. `none` is plain SWIM.";
     "quirks": ValueType::Map(&[QUIRKS]), "Upstream bugs that you can turn on or off.";
 };

@@ -14,6 +14,7 @@ use crate::{
     keys::{DURATION, Key, Keys, ValueType, keys},
     presets,
     read::{Duration, Fields, Value},
+    release::{Release, Software, version_text},
     resolved::ResolvedValue,
 };
 
@@ -80,10 +81,11 @@ fn servers(
     cluster: &mut Cluster,
 ) -> Servers {
     let [_, newest] = product.versions();
-    let version = fields.read("version", |value| version(value, product)).unwrap_or_else(|| {
-        fields.put("version", ResolvedValue::Text(write(newest)));
-        newest
-    });
+    let version =
+        fields.read("version", |value| version(value, product, cluster)).unwrap_or_else(|| {
+            fields.put("version", ResolvedValue::Text(version_text(newest)));
+            newest
+        });
     let slots = fields.required_value("servers").and_then(|_| {
         fields.read("servers", |value| {
             if has_groups { groups(value, cluster) } else { count(value, cluster) }
@@ -202,29 +204,23 @@ fn gossip_configs(cluster: &mut Cluster) -> Vec<u16> {
     (0..=groups.unwrap_or(0)).map(variant).collect()
 }
 
-fn write((major, minor, patch): Version) -> String {
-    format!("{major}.{minor}.{patch}")
-}
-
-fn version(value: &Value<'_>, product: Product) -> Option<(Version, ResolvedValue)> {
-    let [oldest, newest] = product.versions();
-    let text = value.node.text().unwrap_or_default();
-    let numbers = text.trim_start_matches('v').split(['-', '+']).next().unwrap_or_default();
-    let numbers: Option<Vec<u32>> = numbers.split('.').map(|number| number.parse().ok()).collect();
-    let version = match numbers.as_deref() {
-        Some(&[major, minor]) => (major, minor, 0),
-        Some(&[major, minor, patch]) => (major, minor, patch),
-        _ => return value.expected("a release such as `\"1.7.3\"`"),
+/// Reads `version`. A release that is too old stands for the oldest simulated one.
+fn version(
+    value: &Value<'_>,
+    product: Product,
+    cluster: &Cluster,
+) -> Option<(Version, ResolvedValue)> {
+    let software = match product {
+        Product::Consul => Software::Consul,
+        Product::Nomad => Software::Nomad,
     };
-    if version < oldest {
-        let label = format!("use {} or later", write(oldest));
-        return value.reject("this release is too old to be simulated", label);
-    }
-    if (version.0, version.1) > (newest.0, newest.1) {
-        let message = format!("{} is the latest release that Wavetank knows", write(newest));
-        value.warn(message, "later changes in behavior may not be simulated");
-    }
-    Some((version, ResolvedValue::Text(write(version))))
+    let text = value.node.text().unwrap_or_default();
+    let Some(release) = Release::parse(text, software).filter(|_| text.contains('.')) else {
+        return value.expected("a release such as `\"1.7.3\"`");
+    };
+    release.warn_if_not_simulated(value, text, &cluster.configs[0]);
+    let [oldest, _] = product.versions();
+    Some((release.version.max(oldest), ResolvedValue::Text(version_text(release.version))))
 }
 
 fn count(value: &Value<'_>, cluster: &Cluster) -> Option<(SlotSet, ResolvedValue)> {

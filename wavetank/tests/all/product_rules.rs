@@ -76,13 +76,18 @@ fn a_release_provides_defaults_for_the_settings_that_changed() {
         assert_eq!((config.compat, config.app.map(|app| app.before_0_32)), (compat, Some(is_old)));
     }
     assert_eq!(config("docker-networkdb, release: 29.7.1"), config("docker-networkdb"));
+    assert_eq!(config("docker-networkdb, release: 25.0.13"), config("docker-networkdb"));
+    assert_eq!(config("memberlist-lan, release: 0.2.2"), config("memberlist-lan, compat: 0.2"));
+    let serf = "serf-lan, compat: 0.2, quirks: {prune_freeze: true}";
+    assert_eq!(config("serf-lan, release: 0.9.4"), config(serf));
     let old = config("docker-networkdb, release: 28").expect("valid");
     assert!(old.app.is_some_and(|app| app.before_29));
     for (keys, message) in [
         ("alertmanager, release: latest", "unknown Alertmanager release"),
         ("alertmanager, release: 25.0", "unknown Alertmanager release"),
         ("docker-networkdb, release: 0.25.0", "unknown Docker release"),
-        ("dskit, release: 2.9.0", "requires Alertmanager or Docker"),
+        ("dskit, release: cortex 1.9.0", "unknown Mimir release"),
+        ("consul-lan, release: 1.9.0", "does not apply to Consul"),
     ] {
         assert!(config(keys).is_err_and(|error| error.contains(message)), "{keys}");
     }

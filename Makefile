@@ -114,8 +114,9 @@ tuning: ## Check the advice of `wavetank tune` on 20 problems (5m)
 remedies: ## Check the remedies of `explain` on 100 fresh seeds (2m)
 	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all the_first_suggestion -- --ignored --nocapture
 
-raft: ## Check Raft's safety in 10,000 random scenarios (3m)
+raft: ## Check Raft's safety and liveness in 10,000 random scenarios (4m)
 	RAFT_CASES=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all raft_is_safe
+	RAFT_CASES=10000 $(CARGO) test --profile vopr --quiet -p wavetank-applications --test raft
 
 slurm-demo: build ## Run a sharded sweep with Slurm and GNU parallel (5m)
 	timeout --kill-after=20 280 tests/slurm/demo.sh $(TARGET)/release/wavetank

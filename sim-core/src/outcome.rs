@@ -318,6 +318,9 @@ reasons! {
 
     // Ring, Alertmanager and Docker
     NotSynced false "not synced"
+    HeartbeatExpired false "heartbeat expired"
+    NotForgotten true "no auto-forget"
+    LostOnAllPeers true "lost on all peers"
 }
 
 /// A period in which a [health check](crate::health) failed for longer than its deadline, or that

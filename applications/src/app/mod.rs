@@ -176,6 +176,9 @@ fn shared<D: Includes<Shared>>(data: &mut D) -> &mut Shared {
 pub trait AppOutbox: Outbox<SharedData: Includes<Shared>> {
     /// Reports an event to observers.
     fn emit_app(&mut self, event: Event);
+    /// Tells observers that an instance in the node's ring changed its state or its health. Routine
+    /// heartbeats are not reported.
+    fn instance_changed(&mut self, _key: u32) {}
     /// Appends the peer addresses that the current node gets from DNS and its flags, whether or not
     /// the peers are running.
     fn resolve_peers(&self, out: &mut Vec<AddressId>);

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::time::Time;
+use wavetank_protocol::time::{Nanos, Time};
 
 use super::{
     App, Config, Entry, Event, Kind, Shared,
@@ -83,11 +83,17 @@ fn writable_until(entry: Entry, config: &Config) -> Time {
 
 impl App {
     /// Returns the replicas of the write that loses its quorum first: how long each is writable and
-    /// its key, in ascending order.
-    fn weakest_replicas(&self, shared: &Shared, config: &Config) -> Vec<(Time, u32)> {
+    /// its key, in ascending order. An instance that `is_gone` is not writable.
+    fn weakest_replicas(
+        &self,
+        shared: &Shared,
+        config: &Config,
+        is_gone: impl Fn(u32) -> bool,
+    ) -> Vec<(Time, u32)> {
         let (mut replicas, mut by_zone) = (Vec::new(), BTreeMap::new());
         for key in self.instances() {
-            let replica = (writable_until(self.store[key as usize], config), key);
+            let until = writable_until(self.store[key as usize], config);
+            let replica = (if is_gone(key) { Time::ZERO } else { until }, key);
             let zone = config.zone_awareness_enabled.then(|| shared.instance(key).zone).flatten();
             if let Some(zone) = zone {
                 let weakest = by_zone.entry(zone).or_insert(replica);
@@ -108,8 +114,36 @@ impl App {
 
     /// Returns the minimum number of healthy replicas that a write finds in the node's ring.
     pub fn live_replicas(&self, shared: &Shared, config: &Config, wall_time: Time) -> usize {
-        let replicas = self.weakest_replicas(shared, config);
+        let replicas = self.weakest_replicas(shared, config, |_| false);
         replicas.iter().filter(|(until, _)| wall_time <= *until).count()
+    }
+
+    /// Returns the number of replicas that a write finds in the node's ring, and the minimum number
+    /// of them that are neither leaving nor gone.
+    pub fn running_replicas(
+        &self,
+        shared: &Shared,
+        config: &Config,
+        is_gone: impl Fn(u32) -> bool,
+    ) -> (usize, usize) {
+        let replicas = self.weakest_replicas(shared, config, is_gone);
+        (replicas.len(), replicas.iter().filter(|(until, _)| *until > Time::ZERO).count())
+    }
+
+    /// Returns whether the process has stopped serving writes for good.
+    pub fn has_stopped_writing(&self) -> bool {
+        self.ring.quorum.has_stopped
+    }
+
+    /// Returns how long the process still has to find enough instances for a quorum, or `None` if
+    /// it has found them.
+    pub fn startup_time_left(&self, now: Time) -> Option<Nanos> {
+        self.ring.quorum.starting_until.map(|until| until.saturating_since(now))
+    }
+
+    /// Sets the process time by which a new process must find enough instances for a quorum.
+    pub fn end_startup_at(&mut self, until: Time) {
+        self.ring.quorum.starting_until = Some(until);
     }
 
     /// Checks the write quorum at process time `now`, when the host's clock reads `wall_time`.
@@ -131,7 +165,7 @@ impl App {
         if quorum.has_stopped || self.frozen {
             return std::mem::take(&mut quorum.is_lost).then_some(Event::QuorumLossEnded);
         }
-        let replicas = self.weakest_replicas(shared, config);
+        let replicas = self.weakest_replicas(shared, config, |_| false);
         let quorum = &mut self.ring.quorum;
         let spare = replicas.len().checked_sub(required_replicas(config));
         let decisive = spare.map(|spare| replicas[spare]);

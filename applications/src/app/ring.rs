@@ -11,6 +11,8 @@
 //! The store also contains the HA tracker's keys, one per Prometheus HA pair, which are updated at
 //! their own rate.
 
+use std::ops::Range;
+
 use smallvec::SmallVec;
 use wavetank_protocol::{
     formulas,
@@ -117,14 +119,35 @@ pub struct Instance {
     /// A number for the instance's availability zone, if it has one.
     pub zone: Option<u32>,
     /// When the instance's process started, or [`NEVER`] if it is leaving or has stopped.
-    pub running_since: Time,
+    running_since: Time,
+    /// When its earlier processes ran.
+    earlier_runs: Vec<Range<Time>>,
     /// Each address of the instance, after the first version that contains it.
     addresses: Vec<(u64, AddressId)>,
 }
 
 impl Instance {
     pub(super) const fn new(id: MemberId) -> Self {
-        Self { id, zone: None, running_since: Time::ZERO, addresses: Vec::new() }
+        Self {
+            id,
+            zone: None,
+            running_since: Time::ZERO,
+            earlier_runs: Vec::new(),
+            addresses: Vec::new(),
+        }
+    }
+
+    /// Records that the instance's process is leaving or has stopped.
+    pub fn stop(&mut self, now: Time) {
+        let since = std::mem::replace(&mut self.running_since, NEVER);
+        self.earlier_runs.push(since.min(now)..now);
+    }
+
+    /// Returns how long the instance's processes have run between two times.
+    fn uptime(&self, from: Time, now: Time) -> Nanos {
+        let earlier = self.earlier_runs.iter().rev().take_while(|run| run.end > from);
+        let earlier: Nanos = earlier.map(|run| run.end - run.start.max(from)).sum();
+        earlier + now.saturating_since(self.running_since.max(from))
     }
 
     /// Returns the address in one version of the instance's entry.
@@ -262,8 +285,8 @@ impl super::Shared {
     /// Returns how long a running instance has been unhealthy according to the entry `held`, or
     /// `None` if it is healthy.
     ///
-    /// `now` is the observing node's process time and `wall_time` is its host's clock. Time before
-    /// the instance started does not count, because the instance really was unhealthy then.
+    /// `now` is the observing node's process time and `wall_time` is its host's clock. The heartbeat
+    /// ages only while the instance runs, because the instance really was unhealthy otherwise.
     pub fn unhealthy_for(
         &self,
         held: Entry,
@@ -272,8 +295,10 @@ impl super::Shared {
         wall_time: Time,
     ) -> Option<Nanos> {
         let overdue = wall_time.checked_since(write_time(held.version) + heartbeat_timeout)?;
-        let since = self.registered.get(&held.key).map_or(Time::ZERO, |one| one.running_since);
-        let running = now.checked_since(since)?.checked_sub(heartbeat_timeout)?;
+        let instance = self.registered.get(&held.key)?;
+        let running = now.checked_since(instance.running_since)?;
+        let written = now.saturating_sub(overdue + heartbeat_timeout);
+        let overdue = instance.uptime(written, now).checked_sub(heartbeat_timeout)?;
         let is_there = held.value < InstanceState::Left as u32;
         Some(overdue.min(running)).filter(|&span| is_there && span > 0)
     }
@@ -302,6 +327,9 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
         let is_new = self.app.store_if_newer(entry);
         if is_new && self.app.ring.quorum.note_change(change, self.config, wall_time) {
             self.check_quorum(Check::Changed);
+        }
+        if is_new && change.0.is_none_or(|held| held.value != entry.value) {
+            self.env.out.instance_changed(entry.key);
         }
         is_new
     }
@@ -523,10 +551,14 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
             }
             affects_quorum |=
                 self.app.ring.quorum.note_change((held, entry), self.config, wall_time);
-            // A heartbeat that has already expired on arrival does not make the instance healthy.
-            let is_late = write_time(entry.version) + self.config.heartbeat_timeout < wall_time;
-            if !is_late || entry.value == InstanceState::Left as u32 {
-                self.end_unhealthy(held, wall_time);
+            let timeout = self.config.heartbeat_timeout;
+            let has_expired = |entry: Entry| write_time(entry.version) + timeout < wall_time;
+            if held.is_none_or(|held| held.value != entry.value || has_expired(held)) {
+                // A heartbeat that has expired on arrival does not make the instance healthy.
+                if !has_expired(entry) || entry.value == InstanceState::Left as u32 {
+                    self.end_unhealthy(held, wall_time);
+                }
+                self.env.out.instance_changed(entry.key);
             }
             // An expired tombstone still removes the instance locally, but is not rebroadcast.
             if self.is_tombstone_expired(entry) {

@@ -112,6 +112,8 @@ impl Simulation<'_> {
                     self.script.last_silence = Some(entry.key);
                     self.begin_entry(occurrence, slot, None, EntryKind::Silence, entry);
                     self.lan.with_app(slot, |node| node.silence(entry.key, *bytes));
+                    let name = self.lan.kernel.metrics.occurrence_name(occurrence);
+                    self.lan.silence_created(entry.key, slot, name);
                 }
             }
             AppAction::Alert(alerts) => self.fire_alerts(occurrence, *alerts),

@@ -54,8 +54,8 @@ metrics! {
         Problem(Unlisted "No write quorum" "quorum outage" "the ring had no write quorum")
         "quorum outages" "periods in which the ring had no write quorum" }
     RING_CHECK "problems.ring" { Counter(Total) Count UnhealthyInstances Lower [Count] [] None
-        Problem(Unlisted "Wrong ring" "wrong ring entry" "the ring was wrong about an instance")
-        "wrong ring entries" "periods in which a node's ring was wrong about an instance" }
+        Problem(Unlisted "Wrong ring" "wrong ring record" "the ring was wrong about an instance")
+        "wrong ring records" "periods in which a node's ring was wrong about an instance" }
 
     [Alertmanager]
     SILENCES_CHECK "problems.silences" { Counter(Total) Count MissedSilences Lower [Count] [] None

@@ -321,10 +321,12 @@ impl Pool<'_> {
         let ended = ended.or(self.ended_condition);
         let cluster = cluster_ref!(self);
         let map = self.kernel.metrics.update_reachability(ended, &cluster);
-        if let Some(map) = map.filter(|_| self.watcher.wants(Detail::Packets)) {
+        let Some(map) = map else { return };
+        if self.watcher.wants(Detail::Packets) {
             let (sides, apart) = map.disconnected();
             emit!(self, watch::Event::Reachability { sides: &sides, apart: &apart });
         }
+        self.check_wrong_records();
     }
 
     /// Calls a node that has no delegate and applies the resulting effects.

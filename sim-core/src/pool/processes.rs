@@ -118,6 +118,7 @@ impl Pool<'_> {
             self.kernel.metrics.stopped(slot, &cluster);
             self.kernel.metrics.keep_active_if_name_shared(slot, &cluster);
             self.views.stop(slot);
+            self.app_changed(slot);
         }
         self.release_waiting_entries();
     }
@@ -264,12 +265,13 @@ impl Pool<'_> {
     pub(crate) fn configure(&mut self, slot: Slot, config: u16, live: bool) {
         // This must come first, because an idle node's cached state depends on the old settings.
         self.exit_idle(slot);
-        self.check_quorum(slot, Check::Elapsed);
+        self.app_changing(slot);
         let old = std::mem::replace(&mut self.kernel.hosts[slot.index()].hot.config, config);
         if !live || old == config {
             return;
         }
         self.check_quorum(slot, Check::Changed);
+        self.app_changed(slot);
         let old = self.configs[old as usize].clone();
         self.call_application(slot, ApplicationCall::Reconfigured(&old));
     }
@@ -296,6 +298,7 @@ impl Pool<'_> {
         emit!(self, slot, watch::Event::LeaveCalled);
         self.call_application(slot, ApplicationCall::Leave(timeout));
         self.release_waiting_entries();
+        self.app_changed(slot);
     }
 
     /// Handles the return of a node's leave call.
@@ -401,9 +404,11 @@ impl Pool<'_> {
     /// Pauses the process on a slot.
     pub(crate) fn freeze(&mut self, slot: Slot) {
         if self.is_running(slot) && !self.kernel.hosts[slot.index()].is_frozen() {
+            self.app_changing(slot);
             self.kernel.hosts[slot.index()].set_slow_path(SlowPathReason::Frozen, true);
             self.record_fault(slot, NodeFault::Pause, true);
             self.call(slot, Input::Freeze);
+            self.app_changed(slot);
         }
     }
 
@@ -424,6 +429,7 @@ impl Pool<'_> {
         }
         self.kernel.hosts[i].set_slow_path(SlowPathReason::Frozen, false);
         self.record_fault(slot, NodeFault::Pause, false);
+        self.app_changed(slot);
         self.kernel.release_blocked(slot);
         let mut rng = self.wake_up_rng(slot);
         let loops_first = rng.word() >> 63 == 0;
@@ -543,7 +549,7 @@ impl Pool<'_> {
     /// durations on the monotonic clock, but ring instances that the node considered unhealthy may
     /// become healthy.
     pub(crate) fn jump_wall_clock(&mut self, slot: Slot, by: i64) {
-        self.check_quorum(slot, Check::Elapsed);
+        self.app_changing(slot);
         let mut unhealthy = self.unhealthy_instances(slot);
         let faults = self.kernel.host_faults[slot.index()].get_or_insert_default();
         faults.wall_clock_offset = faults.wall_clock_offset.saturating_add(by);
@@ -551,6 +557,7 @@ impl Pool<'_> {
         unhealthy.retain(|instance, _| !still_unhealthy.contains_key(instance));
         self.report_unhealthy(slot, unhealthy);
         self.check_quorum(slot, Check::Changed);
+        self.app_changed(slot);
     }
 
     /// Sets the drift rate of a slot's clock, in parts per billion.

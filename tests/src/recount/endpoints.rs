@@ -29,6 +29,8 @@ struct Container {
     is_there: bool,
     /// The nodes whose DNS has ever listed the container, and whether each still does.
     dns: BTreeMap<String, bool>,
+    /// The nodes that have lost the container, even if they then stopped or left its network.
+    lost_by: BTreeSet<String>,
 }
 
 /// All containers and their expected deliveries.
@@ -90,10 +92,10 @@ impl Endpoints {
         }
     }
 
-    fn judge(&self, world: &World, recount: &mut Recount) {
-        for (number, container) in &self.all {
-            let Container { slot: own, is_there, dns, .. } = container;
-            let is_wanted = dns.get(own) == Some(&true);
+    fn judge(&mut self, world: &World, recount: &mut Recount) {
+        for (number, container) in &mut self.all {
+            let Container { slot: own, is_there, dns, lost_by, .. } = container;
+            let is_wanted = dns.get(own.as_str()) == Some(&true);
             let (mut stale, mut lost) = (BTreeSet::new(), BTreeSet::new());
             for (slot, given) in dns.iter().filter(|(slot, _)| *slot != own) {
                 match (given, *is_there && !world.is_partitioned(slot, own)) {
@@ -102,6 +104,8 @@ impl Endpoints {
                     _ => {}
                 }
             }
+            lost_by.retain(|slot| !dns.contains_key(slot));
+            lost_by.extend(lost.iter().map(|&slot| slot.clone()));
             for ((metric, _), observers) in METRICS.iter().zip([stale, lost]) {
                 recount.incidents.hold(metric, &number.to_string(), &observers, world.now);
             }
@@ -113,7 +117,14 @@ impl MetricFamily for Endpoints {
     fn line(&mut self, world: &World, line: &Line, recount: &mut Recount) {
         let number = line.number("number");
         match (line.kind(), line.what()) {
-            ("reach", _) | ("process", "started") | ("other", "network joined") => {}
+            ("reach", _) | ("process", "started") => {}
+            ("other", "network joined") => {
+                let has_lost =
+                    |c: &&mut Container| c.network == number && c.lost_by.contains(line.slot());
+                for container in self.all.values_mut().filter(has_lost) {
+                    container.dns.entry(line.slot().to_owned()).or_insert(false);
+                }
+            }
             ("process", "stopped") => {
                 for container in self.all.values_mut() {
                     container.dns.remove(line.slot());
@@ -128,6 +139,7 @@ impl MetricFamily for Endpoints {
                     network: line.number("network"),
                     is_there: true,
                     dns: BTreeMap::new(),
+                    lost_by: BTreeSet::new(),
                 };
                 self.all.insert(number, container);
             }

@@ -11,7 +11,6 @@ pub(crate) mod serf;
 
 use wavetank_applications::{
     Config,
-    app::quorum::Check,
     app::{App, Kind},
 };
 use wavetank_protocol::{
@@ -196,6 +195,7 @@ impl Pool<'_> {
                 let node = Node::create(&mut env, identity, start);
                 (node, Delegate::app(&mut env, app, identity, false))
             });
+            self.app_changed(slot);
         }
     }
 
@@ -205,6 +205,7 @@ impl Pool<'_> {
             *place = delegate;
             self.report_coordinate(slot);
             self.set_instance_zone(slot);
+            self.resume_ring_startup(slot);
         }
     }
 
@@ -261,7 +262,7 @@ impl Pool<'_> {
         self.kernel.delegates.apply_pending();
         self.record_coordinates();
         self.report_wrong_instances();
-        Slot::all(self.delegates.len()).for_each(|slot| self.check_quorum(slot, Check::Elapsed));
+        self.finish_app_checks();
     }
 
     /// Frees the delegate state of a push/pull sync whose connection has closed.
@@ -291,12 +292,15 @@ pub struct DelegateStores {
     pub serf: serf::Stores,
     /// Events from non-Serf applications, to be handled after the node's call returns.
     pub app: Vec<app::Event>,
+    /// The keys of the ring instances that changed during the node's call.
+    pub changed_instances: Vec<u32>,
 }
 
 impl DelegateStores {
     /// Creates the stores for a run of a plan.
     pub fn new(plan: &Plan, modes: ReferenceModes, keys: RngKeys, is_watched: bool) -> Self {
-        Self { serf: serf::Stores::new(plan, modes, keys, is_watched), app: Vec::new() }
+        let serf = serf::Stores::new(plan, modes, keys, is_watched);
+        Self { serf, app: Vec::new(), changed_instances: Vec::new() }
     }
 
     /// Compacts the data shared between nodes.

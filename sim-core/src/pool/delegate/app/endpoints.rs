@@ -33,18 +33,18 @@ enum DnsError {
 
 /// A container's endpoint: its true state and the nodes that list it in DNS.
 #[derive(Debug)]
-struct ContainerEndpoint {
+pub struct ContainerEndpoint {
     /// The name of the occurrence that started the container.
     occurrence: String,
     /// The name and slot of the node that runs the container.
-    node: String,
-    slot: Slot,
-    network: u16,
+    pub node: String,
+    pub slot: Slot,
+    pub network: u16,
     /// Whether the container is running.
-    is_running: bool,
+    pub is_running: bool,
     /// The slots that list the endpoint in DNS. The container's own node removes it shortly before
     /// a planned stop.
-    listed_by: SlotBits,
+    pub listed_by: SlotBits,
     /// The slots in the endpoint's network that have ever listed it in DNS.
     known_by: SlotBits,
 }
@@ -72,9 +72,11 @@ pub struct Endpoints {
     /// Network membership, as (network, slot) pairs.
     attached: BTreeSet<(u16, Slot)>,
     /// All endpoints, by key.
-    all: BTreeMap<u32, ContainerEndpoint>,
+    pub all: BTreeMap<u32, ContainerEndpoint>,
     /// Current DNS errors and their start times, by endpoint and slot.
     errors: BTreeMap<(u32, Slot), (DnsError, Time)>,
+    /// The lost endpoints of nodes that then stopped or left the network, by slot.
+    interrupted: BTreeMap<Slot, Vec<u32>>,
     /// Open incidents, by error and endpoint.
     open: BTreeMap<(DnsError, u32), DnsIncident>,
     /// Closed incidents.
@@ -87,11 +89,22 @@ impl Endpoints {
         self.all.get(&endpoint).is_some_and(|endpoint| endpoint.network == network)
     }
 
+    /// Returns whether the node on a slot is in a network.
+    pub fn is_member(&self, slot: Slot, network: u16) -> bool {
+        self.attached.contains(&(network, slot))
+    }
+
+    /// Iterates over the slots in a network.
+    pub fn members(&self, network: u16) -> impl Iterator<Item = Slot> {
+        self.attached.range((network, Slot(0))..=(network, Slot(u32::MAX))).map(|&(_, slot)| slot)
+    }
+
     /// Handles an event from the application on a slot.
     pub fn on_event(&mut self, slot: Slot, event: &Event, now: Time, reach: &Reachability) {
         match *event {
             Event::NetworkMembership { network, left: false } => {
                 self.attached.insert((network, slot));
+                self.resume_losses(slot, network, now, reach);
             }
             Event::NetworkMembership { network, .. } => {
                 self.attached.remove(&(network, slot));
@@ -203,7 +216,22 @@ impl Endpoints {
             self.errors.keys().filter(|(key, other)| *other == slot && applies(&self.all[key]));
         let own: Vec<u32> = own.map(|&(endpoint, _)| endpoint).collect();
         for endpoint in own {
+            if self.errors[&(endpoint, slot)].0 == DnsError::Lost {
+                self.interrupted.entry(slot).or_default().push(endpoint);
+            }
             self.end(endpoint, slot, now);
+        }
+    }
+
+    /// Expects a slot that rejoins a network to resolve the endpoints that it had lost there.
+    fn resume_losses(&mut self, slot: Slot, network: u16, now: Time, reach: &Reachability) {
+        let Some(keys) = self.interrupted.get_mut(&slot) else { return };
+        let keys: Vec<u32> = keys.extract_if(.., |key| self.all[key].network == network).collect();
+        for key in keys {
+            let Some(endpoint) = self.all.get_mut(&key) else { continue };
+            endpoint.known_by.insert(slot);
+            let is_partitioned = reach.is_partitioned(slot, endpoint.slot);
+            self.check(key, slot, now, is_partitioned);
         }
     }
 
@@ -276,7 +304,7 @@ impl MetricsCollector {
         let mut recipients = self.levels.processes.running().clone();
         let cluster_of = |slot| self.reachability.cluster_of(slot);
         recipients.retain(|other| {
-            let is_attached = app.endpoints.attached.contains(&(network, other));
+            let is_attached = app.endpoints.is_member(other, network);
             other != slot && is_attached && cluster_of(other) == cluster_of(slot)
         });
         let spread = self.new_spread(occurrence, slot, key, recipients, cluster);

@@ -6,7 +6,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use wavetank_applications::app::{Entry, Event, Kind, ReceivedVia};
 use wavetank_protocol::{Nanos, Time, member::MemberId};
 
-use super::{endpoints::Endpoints, quorum::QuorumLosses};
+use super::{checks::Checks, endpoints::Endpoints, quorum::QuorumLosses};
 use crate::{
     Slot,
     expectation::{Deadline, Excuse, State, Tally},
@@ -130,7 +130,8 @@ impl SpreadKey for EntryKey {
 /// Metric state for a run with non-Serf applications.
 #[derive(Debug, Default)]
 pub struct AppMeasures {
-    kind: Kind,
+    pub(super) kind: Kind,
+    pub(super) checks: Checks,
     counts: AppCounts,
     /// Slots whose group runs an application.
     has_app: Vec<bool>,
@@ -146,7 +147,7 @@ pub struct AppMeasures {
     /// Instances whose process is gone but that are still in some node's ring at the end of the
     /// run, each with those nodes in slot order.
     stale_instances: BTreeMap<MemberId, Vec<Slot>>,
-    quorum_losses: QuorumLosses,
+    pub(super) quorum_losses: QuorumLosses,
     /// The periods in which any node considered a running instance unhealthy, in time order.
     unhealthy: BTreeMap<MemberId, Vec<Incident>>,
     /// Notifications that were missed, or sent despite a silence.
@@ -217,7 +218,8 @@ impl AppMeasures {
             plan.cluster.each_slot().map(|(_, g, _)| app_of(g).is_some()).collect();
         let queues = SlotLevels::new(has_app.len(), plan.duration);
         let quorum_losses = QuorumLosses::new(plan);
-        Some(Box::new(Self { kind, has_app, queues, quorum_losses, ..Self::default() }))
+        let checks = Checks::new(if kind == Kind::UserProgram { 0 } else { has_app.len() });
+        Some(Box::new(Self { kind, checks, has_app, queues, quorum_losses, ..Self::default() }))
     }
 
     fn has_app(&self, slot: Slot) -> bool {
@@ -415,6 +417,7 @@ impl Measures for AppMeasures {
 
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
         let totals = self.spreads.finish(end, outcome);
+        self.checks.finish(self.kind, &self.endpoints, end.cluster, outcome);
         self.list_stale_instances(end, outcome);
         let mut quorum_losses = self.quorum_losses.finish(end);
         self.counts.ring_quorum_lost = quorum_losses.len() as u64;

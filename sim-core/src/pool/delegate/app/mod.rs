@@ -2,10 +2,13 @@
 //! Alertmanager, the dskit ring or Docker's NetworkDB) and handles their events.
 //!
 //! `metrics` lists the metrics, and `measures`, `endpoints` and `quorum` compute them.
+//! `checks` and `records` implement the health checks.
 
+mod checks;
 mod endpoints;
 pub mod measures;
 mod quorum;
+mod records;
 
 use std::collections::BTreeMap;
 
@@ -16,7 +19,7 @@ use wavetank_applications::app::{
     ring::{self, Instance, InstanceState},
 };
 use wavetank_protocol::{
-    NEVER, Nanos, Time,
+    Nanos, Time,
     member::{AddressId, MemberId},
     message::{Message, MessageKind, Packet},
     swim::{Env, Node, Outbox},
@@ -39,6 +42,10 @@ impl AppOutbox for NodeOutbox<'_> {
     #[inline]
     fn emit_app(&mut self, event: Event) {
         self.kernel.delegates.app.push(event);
+    }
+
+    fn instance_changed(&mut self, key: u32) {
+        self.kernel.delegates.changed_instances.push(key);
     }
 
     fn resolve_peers(&self, out: &mut Vec<AddressId>) {
@@ -147,6 +154,17 @@ impl Pool<'_> {
         self.world.delegates.app.instance_mut(key).zone = first.map(|index| index as u32);
     }
 
+    /// Gives a new process only the time to find the ring that the slot's last process had left.
+    pub(crate) fn resume_ring_startup(&mut self, slot: Slot) {
+        let now = crate::pool::local_time(&self.kernel, slot);
+        let measures = self.kernel.metrics.delegates.app.as_mut();
+        if let Some(left) = measures.and_then(|m| m.quorum_losses.startup_time_left.remove(&slot))
+            && let Some(Delegate::App(app)) = self.delegates.get_mut(slot.index())
+        {
+            app.end_startup_at(now + left);
+        }
+    }
+
     /// Checks the write quorum in the dskit ring of the node on a slot, if it has one.
     pub(crate) fn check_quorum(&mut self, slot: Slot, check: Check) {
         let Some(config) = self.config(slot).app else { return };
@@ -221,6 +239,9 @@ impl Pool<'_> {
         if !self.kernel.delegates.app.is_empty() {
             self.handle_app_events(slot);
         }
+        if !self.kernel.delegates.changed_instances.is_empty() {
+            self.check_changed_instances(slot);
+        }
         if self.world.delegates.app.messages.wants_sweep() {
             self.sweep_messages();
         }
@@ -242,6 +263,7 @@ impl Pool<'_> {
             emit!(self, slot, watch::Event::App(AppStep::Event(&event)));
             let cluster = cluster_ref!(self);
             self.kernel.metrics.on_app_event(slot, &event, &cluster);
+            self.check_after_event(slot, &event);
             self.release_waiting_entries();
         }
         // Handling an event may have called another node, whose events were handled at that point.
@@ -354,6 +376,11 @@ impl Pool<'_> {
         self.report_unhealthy(slot, held);
         self.check_quorum(slot, Check::Elapsed);
         self.check_quorum(slot, Check::Stopping);
+        let now = crate::pool::local_time(&self.kernel, slot);
+        let left = self.app(slot).and_then(|app| app.startup_time_left(now));
+        if let Some((app, left)) = self.kernel.metrics.delegates.app.as_mut().zip(left) {
+            app.quorum_losses.startup_time_left.insert(slot, left);
+        }
         let Some(key) = self.app(slot).and_then(App::own_instance) else { return };
         for observer in Slot::all(self.delegates.len()) {
             let held = self.app(observer).and_then(|app| app.entry(key));
@@ -362,7 +389,7 @@ impl Pool<'_> {
                 self.report_unhealthy(observer, BTreeMap::from([(key, event)]));
             }
         }
-        self.world.delegates.app.instance_mut(key).running_since = NEVER;
+        self.world.delegates.app.instance_mut(key).stop(now);
     }
 
     /// Returns an event if the node on `slot` considers the instance on `other` unhealthy. Leaving
@@ -391,6 +418,7 @@ impl Pool<'_> {
         for slot in swarm {
             self.with_app(slot, |node| node.converge_ingress(&members));
         }
+        slots.iter().for_each(|&slot| self.app_changed(slot));
     }
 
     /// Treats the wall clock offsets at the start of the run as having always been there, so that
@@ -407,7 +435,10 @@ impl Pool<'_> {
                 }
             }
         }
-        Slot::all(self.delegates.len()).for_each(|slot| self.check_quorum(slot, Check::Changed));
+        for slot in Slot::all(self.delegates.len()) {
+            self.check_quorum(slot, Check::Changed);
+            self.app_changed(slot);
+        }
     }
 
     /// Adds the instances on all the given slots to each slot's ring.

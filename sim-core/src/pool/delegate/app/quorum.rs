@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_applications::app::Kind;
-use wavetank_protocol::{Time, member::MemberId};
+use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use crate::{
     Slot, metrics,
@@ -24,12 +24,19 @@ struct Loss {
 }
 
 /// The quorum losses of all nodes.
+///
+/// The nodes outside the ring stand for the distributors. While none serves, all nodes write.
 #[derive(Debug, Default)]
 pub struct QuorumLosses {
     /// The slots that read the ring without registering in it.
     readers: BTreeSet<Slot>,
+    /// The readers that are running, and neither leaving nor paused.
+    serving: BTreeSet<Slot>,
     open: BTreeMap<Slot, Loss>,
+    /// The ended losses of writing nodes.
     ended: Vec<Loss>,
+    /// For each stopped process that never found the ring, the time that it had left to do so.
+    pub startup_time_left: BTreeMap<Slot, Nanos>,
 }
 
 impl QuorumLosses {
@@ -39,7 +46,7 @@ impl QuorumLosses {
             plan.cluster.config(*slot).app.is_some_and(|app| app.kind == Kind::Ring && !app.in_ring)
         };
         let readers = plan.cluster.all_slots().filter(is_reader).collect();
-        Self { readers, open: BTreeMap::new(), ended: Vec::new() }
+        Self { readers, ..Self::default() }
     }
 
     /// Records that the node on a slot has had no quorum since `from`.
@@ -49,19 +56,47 @@ impl QuorumLosses {
 
     /// Ends the period of the node on a slot.
     pub fn end(&mut self, slot: Slot, now: Time) {
-        let loss = self.open.remove(&slot).filter(|loss| loss.from < now);
+        let loss = self.open.remove(&slot).filter(|loss| loss.from < now && self.writes(slot));
         self.ended.extend(loss.map(|loss| Loss { until: Some(now), ..loss }));
     }
 
+    /// Records whether the process on a slot serves requests.
+    pub fn set_serving(&mut self, slot: Slot, is_serving: bool, now: Time) {
+        if self.changes_writers(slot, is_serving) {
+            let members = self.open.values().filter(|loss| !self.readers.contains(&loss.slot));
+            for loss in members.copied().collect::<Vec<_>>() {
+                self.end(loss.slot, now);
+                self.begin(loss.slot, now, loss.subject);
+            }
+        }
+        if is_serving && self.readers.contains(&slot) {
+            self.serving.insert(slot);
+        } else {
+            self.serving.remove(&slot);
+        }
+    }
+
+    /// Returns whether the first reader starts to serve, or the last one stops.
+    pub fn changes_writers(&self, slot: Slot, is_serving: bool) -> bool {
+        self.readers.contains(&slot)
+            && self.serving.contains(&slot) != is_serving
+            && self.serving.iter().all(|&other| other == slot)
+    }
+
+    /// Returns whether the node on a slot is a writing node.
+    pub fn writes(&self, slot: Slot) -> bool {
+        self.serving.is_empty() || self.readers.contains(&slot)
+    }
+
+    /// Returns when the node on a slot lost its quorum, if it has none.
+    pub fn lost_since(&self, slot: Slot) -> Option<Time> {
+        self.open.get(&slot).map(|loss| loss.from)
+    }
+
     /// Returns an incident for each period in which at least one writing node had no quorum.
-    ///
-    /// The nodes outside the ring stand for the distributors. If none ran, all nodes write.
     pub fn finish(&mut self, end: &RunEnd<'_>) -> Vec<Incident> {
         let mut losses = std::mem::take(&mut self.ended);
-        losses.extend(self.open.values());
-        if self.readers.iter().any(|&slot| end.levels.uptime(slot) > 0) {
-            losses.retain(|loss| self.readers.contains(&loss.slot));
-        }
+        losses.extend(self.open.values().filter(|loss| self.writes(loss.slot)));
         losses.sort_by_key(|loss| (loss.from, loss.slot));
         let until = |loss: &Loss| loss.until.unwrap_or(end.cluster.now);
         let mut periods: Vec<(Time, Vec<Loss>)> = Vec::new();

@@ -2,6 +2,7 @@
 //! (`serf/query.go: shouldProcessQuery`; serf 5.4).
 
 use regex_lite::{Regex, RegexBuilder};
+use rustc_hash::FxHashMap;
 
 use super::wire;
 
@@ -26,8 +27,10 @@ pub enum Filter {
         /// members.
         compiled: Option<Regex>,
     },
-    /// A filter as it was received from the network. It is compiled for each use, because the
-    /// compiled form can be thousands of times larger. A malformed filter rejects all members.
+    /// A filter as it was received from the network. Its compiled form can be thousands of times
+    /// larger, so only its results are kept
+    /// ([`PayloadTable::accepts`](super::payloads::PayloadTable::accepts)). A malformed filter
+    /// rejects all members.
     Encoded(Vec<u8>),
 }
 
@@ -40,25 +43,27 @@ impl Filter {
 
     /// Returns whether the filter accepts a member with the given name and tags.
     pub fn accepts(&self, name: &str, tags: &[(String, String)]) -> bool {
-        let value = |tag: &[u8]| {
-            tags.iter().find(|(key, _)| key.as_bytes() == tag).map_or("", |(_, value)| value)
-        };
         match self {
             Self::Nodes(names) => names.iter().any(|n| n == name),
             Self::Tag { tag, compiled, .. } => {
-                compiled.as_ref().is_some_and(|regex| regex.is_match(value(tag.as_bytes())))
+                compiled.as_ref().is_some_and(|regex| regex.is_match(value(tags, tag.as_bytes())))
             }
             Self::Encoded(bytes) => match wire::Filter::decode(bytes) {
                 Ok(wire::Filter::Nodes(names)) => names.iter().any(|n| **n == *name.as_bytes()),
                 Ok(wire::Filter::Tag(wire::TagFilter { tag, expr })) => {
-                    let mut builder = RegexBuilder::new(&String::from_utf8_lossy(&expr));
-                    let regex = builder.size_limit(MAX_COMPILED_BYTES).build();
-                    regex.is_ok_and(|regex| {
-                        regex.captures_len() <= MAX_GROUPS && regex.is_match(value(&tag))
-                    })
+                    compile_received(&expr).is_some_and(|regex| regex.is_match(value(tags, &tag)))
                 }
                 Err(_) => false,
             },
+        }
+    }
+
+    /// Returns the tag and expression, if this is a tag filter from the network.
+    pub(super) fn received_tag(&self) -> Option<wire::TagFilter<'_>> {
+        let Self::Encoded(bytes) = self else { return None };
+        match wire::Filter::decode(bytes).ok()? {
+            wire::Filter::Tag(filter) => Some(filter),
+            wire::Filter::Nodes(_) => None,
         }
     }
 
@@ -78,6 +83,31 @@ impl Filter {
         filter.encode(&mut out);
         out
     }
+}
+
+/// Removes the candidates whose tags a received filter rejects. The expression is compiled once,
+/// and matched once against each distinct value.
+pub(super) fn retain_accepted<T>(
+    filter: &wire::TagFilter<'_>,
+    candidates: &mut Vec<(T, &[(String, String)])>,
+) {
+    let (regex, mut results) = (compile_received(&filter.expr), FxHashMap::default());
+    candidates.retain(|&(_, tags)| {
+        let value = value(tags, &filter.tag);
+        *results.entry(value).or_insert_with(|| regex.as_ref().is_some_and(|r| r.is_match(value)))
+    });
+}
+
+/// Compiles an expression from the network, or returns `None` if it is invalid or too large.
+fn compile_received(expression: &[u8]) -> Option<Regex> {
+    let mut builder = RegexBuilder::new(&String::from_utf8_lossy(expression));
+    let regex = builder.size_limit(MAX_COMPILED_BYTES).build().ok()?;
+    (regex.captures_len() <= MAX_GROUPS).then_some(regex)
+}
+
+/// Returns a tag's value, which is empty if the tag is missing.
+fn value<'t>(tags: &'t [(String, String)], tag: &[u8]) -> &'t str {
+    tags.iter().find(|(key, _)| key.as_bytes() == tag).map_or("", |(_, value)| value)
 }
 
 #[cfg(test)]

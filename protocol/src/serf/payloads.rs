@@ -7,12 +7,18 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{filter::Filter, lamport::LTime};
+use super::{
+    filter::{Filter, retain_accepted},
+    lamport::LTime,
+};
 use crate::{
     intern::{IdSet, InternTable, LiveIds, Slab},
     member::{AddressId, AttributesId, Interner, MemberId},
     time::Nanos,
 };
+
+/// The number of filter results above which they are all discarded.
+const MAX_FILTER_RESULTS: usize = 1 << 18;
 
 /// The ID of a [`MessageBody`]. Together with a Lamport time, it identifies a user event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -193,6 +199,8 @@ pub struct PayloadTable {
     tags: FxHashMap<u32, (Tags, u8)>,
     /// The metadata ID and length for each set of tags and `map_order` (see [`Self::intern_tags`]).
     metas: FxHashMap<(Tags, u8), (u32, u16)>,
+    /// Whether the tag filters of a received query accept the metadata with an ID.
+    filter_results: FxHashMap<(QueryParamId, u32), bool>,
 }
 
 /// A member's tags, sorted by key.
@@ -238,6 +246,43 @@ impl PayloadTable {
     /// Returns the query parameters with the given ID.
     pub fn query_param(&self, id: QueryParamId) -> &QueryParam {
         &self.query_params[id.0]
+    }
+
+    /// Returns whether a query's filters accept the member with this name and metadata.
+    ///
+    /// The first call for a received query evaluates its tag filters for all known tags, so that
+    /// the other nodes do not compile them again.
+    pub fn accepts(&mut self, id: QueryParamId, name: &str, meta: u32) -> bool {
+        let (tags, mut has_received_tags) = (self.tags(meta), false);
+        for filter in &self.query_params[id.0].filters {
+            if filter.received_tag().is_some() {
+                has_received_tags = true;
+            } else if !filter.accepts(name, tags) {
+                return false;
+            }
+        }
+        if has_received_tags && !self.filter_results.contains_key(&(id, meta)) {
+            self.evaluate_received_tags(id, meta);
+        }
+        !has_received_tags || self.filter_results[&(id, meta)]
+    }
+
+    /// Stores the results of a query's received tag filters for `meta` and for all known tags.
+    fn evaluate_received_tags(&mut self, id: QueryParamId, meta: u32) {
+        let mut results = std::mem::take(&mut self.filter_results);
+        if results.len() > MAX_FILTER_RESULTS {
+            results.clear();
+        }
+        // The results do not depend on the order of the keys.
+        let all = self.tags.keys().copied().chain([meta]);
+        let new = all.filter(|&meta| !results.contains_key(&(id, meta)));
+        let mut candidates: Vec<_> = new.map(|meta| ((id, meta), self.tags(meta))).collect();
+        results.extend(candidates.iter().map(|&(key, _)| (key, false)));
+        for filter in self.query_params[id.0].filters.iter().filter_map(Filter::received_tag) {
+            retain_accepted(&filter, &mut candidates);
+        }
+        results.extend(candidates.iter().map(|&(key, _)| (key, true)));
+        self.filter_results = results;
     }
 
     /// Interns the payload of an answer, and returns the response that carries it.
@@ -306,6 +351,7 @@ impl PayloadTable {
     /// Forgets all tags except those of one metadata ID, which are set to `tags`.
     pub fn replace_tags(&mut self, meta: u32, tags: Tags) {
         self.tags = FxHashMap::from_iter([(meta, (tags, 0))]);
+        self.filter_results.clear();
     }
 
     /// Frees the contents that no live message refers to, and marks the IDs in the live messages.
@@ -336,6 +382,54 @@ impl PayloadTable {
         }
         self.bodies.retain(&live.bodies);
         self.query_params.retain(&live.query_params);
+        self.filter_results.clear();
         self.answers.retain(&IdSet::default());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a table in which each metadata ID below `count` has itself as its `id` tag.
+    fn table(count: u32) -> PayloadTable {
+        let tags = |meta: u32| (meta, (vec![("id".to_owned(), meta.to_string())], 0));
+        PayloadTable { tags: (0..count).map(tags).collect(), ..PayloadTable::default() }
+    }
+
+    fn receive(table: &mut PayloadTable, filters: &[Filter]) -> QueryParamId {
+        table.add_query_param(QueryParam {
+            body: MessageBodyId(0),
+            filters: filters.iter().map(|filter| Filter::Encoded(filter.encode())).collect(),
+            ack: false,
+            relay_factor: 0,
+            timeout: 0,
+            answer: None,
+            internal: None,
+        })
+    }
+
+    #[test]
+    fn received_filters_are_evaluated_once_for_all_nodes() {
+        let mut table = table(30);
+        let names = Filter::Nodes(vec!["a".into()]);
+        let id = receive(&mut table, &[names, Filter::tag("id", "^1"), Filter::tag("id", "2$")]);
+        assert!(!table.accepts(id, "a", 0));
+        // Another evaluation would find no tags, and reject every node.
+        table.tags.clear();
+        assert_eq!((0..40).filter(|&meta| table.accepts(id, "a", meta)).collect::<Vec<_>>(), [12]);
+        assert!(!table.accepts(id, "b", 12));
+        table.replace_tags(12, Vec::new());
+        assert!(!table.accepts(id, "a", 12));
+    }
+
+    #[test]
+    fn filter_results_are_bounded() {
+        let mut table = table(1000);
+        for _ in 0..MAX_FILTER_RESULTS / 1000 + 5 {
+            let id = receive(&mut table, &[Filter::tag("role", "^$")]);
+            assert!(table.accepts(id, "a", 7));
+            assert!(table.filter_results.len() <= MAX_FILTER_RESULTS + 1000);
+        }
     }
 }

@@ -161,13 +161,12 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             }
             RingInsertion::New => {}
         }
-        let world = &*self.env.world;
+        let world = &mut *self.env.world;
         let param = world.delegates.part().payloads.query_param(params);
         let (ack, internal, has_answer) = (param.ack, param.internal, param.answer.is_some());
         let name = world.interner.name(self.serf.me);
         let meta = world.interner.attributes(self.swim.identity().attributes).meta;
-        let tags = world.delegates.part().payloads.tags(meta);
-        let accepted = param.filters.iter().all(|filter| filter.accepts(name, tags));
+        let accepted = world.delegates.part_mut().payloads.accepts(params, name, meta);
         let event = Event::Query { ltime, id, params, source, address, timeout, accepted, via };
         self.env.out.emit_serf(event);
         if !accepted {

@@ -330,6 +330,7 @@ impl<'a> ImportBuilder<'a> {
             servers,
             services: self.services,
             dns: self.dns,
+            datacenter: None,
             nodes,
             nodes_assumed,
             nodes_source,

@@ -212,6 +212,8 @@ pub struct Imported {
     pub services: Vec<Service>,
     /// The keys of the scenario's `dns` section that the files set. Empty without services.
     pub dns: Vec<Setting>,
+    /// Consul's datacenter, if the files set one. Only real agents need it.
+    pub datacenter: Option<String>,
     /// The node count from the files, or the preset's typical size.
     pub nodes: u32,
     /// Whether [`Self::nodes`] is an assumption rather than a count from the files.

@@ -165,6 +165,11 @@ impl Scenario {
         self.with_import(imported, changes)
     }
 
+    /// Returns the Consul datacenter in the last imported configuration that sets one.
+    pub fn imported_datacenter(&self) -> Option<&str> {
+        self.imports.iter().rev().find_map(|(_, imported)| imported.datacenter.as_deref())
+    }
+
     fn with_import(mut self, imported: &Imported, changes: Vec<(String, String)>) -> Self {
         let first = self.overrides.set.len();
         self.overrides.set.extend(changes);

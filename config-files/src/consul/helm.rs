@@ -25,6 +25,8 @@ pub struct Chart {
     version: Option<(String, SourceSpan)>,
     /// Whether the pool also contains a client agent on every Kubernetes node.
     has_clients: bool,
+    /// The value of `global.datacenter`.
+    pub datacenter: Option<String>,
     /// Whether any file contains Helm values.
     pub has_values: bool,
     /// Name and location of each section that is unrelated to gossip.
@@ -90,6 +92,8 @@ pub fn parse(
     if let Some(server) = tree.get("server") {
         chart.has_server = server.get("enabled").and_then(Node::text) != Some("false");
     }
+    let datacenter = tree.get("global").and_then(|global| global.get("datacenter")?.text());
+    chart.datacenter = datacenter.map(str::to_lowercase).or(chart.datacenter.take());
     let image = |section| tree.get(section)?.get("image").filter(|image| image.text().is_some());
     if let Some(image) = image("server").or_else(|| image("global")) {
         chart.version = image.text().and_then(release).map(|version| (version, image.span));

@@ -104,10 +104,18 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     }
     builder.size = Size::larger(agents(files, pool), builder.size.take());
     agents(files, Pool::Wan).inspect(|servers| builder.servers.count(servers));
+    let datacenter = datacenter(&trees, &flags).or(chart.datacenter.take());
     chart.apply(&mut builder);
     definitions.apply(&mut builder);
     note_rules(&mut builder, pool, dev);
-    builder.finish()
+    Ok(Imported { datacenter, ..builder.finish()? })
+}
+
+/// Returns the datacenter in lowercase, as the agent uses it. Flags override files.
+fn datacenter(trees: &[Node], flags: &[Pair]) -> Option<String> {
+    let mut pairs = trees.iter().flat_map(Node::pairs).chain(flags);
+    let last = pairs.rfind(|pair| pair.key.eq_ignore_ascii_case("datacenter"))?;
+    last.value.text().filter(|name| !name.is_empty()).map(str::to_lowercase)
 }
 
 /// Counts the agents that the files start. Only servers are in the WAN pool.
@@ -167,7 +175,7 @@ fn all_flags(files: &[File<'_>]) -> Vec<Pair> {
 fn takes_value(flag: &str) -> Option<bool> {
     match flag {
         "dev" | "rejoin" | "server" => Some(false),
-        "config-file" | "config-dir" | "encrypt" | "hcl" => Some(true),
+        "config-file" | "config-dir" | "datacenter" | "encrypt" | "hcl" => Some(true),
         _ => None,
     }
 }

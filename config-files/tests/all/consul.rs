@@ -404,3 +404,17 @@ proptest! {
         prop_assert!(!all.contains("CANARY"), "{}", all);
     }
 }
+
+#[test]
+fn the_last_datacenter_applies_and_flags_override_files() {
+    let (east, west) =
+        (("a.hcl", "datacenter = \"east\""), ("b.json", "{\"datacenter\": \"West\"}"));
+    for (files, datacenter) in [
+        (&[("a.hcl", "server = true")][..], None),
+        (&[east, west], Some("west")),
+        (&[("flags", "consul agent -datacenter north"), east], Some("north")),
+        (&[("values.yaml", "global:\n  datacenter: south\n")], Some("south")),
+    ] {
+        assert_eq!(read_all(CONSUL, files).datacenter.as_deref(), datacenter);
+    }
+}

@@ -11,7 +11,8 @@ pub enum Exit {
     Passed = 0,
     /// A scenario is invalid and its errors have been printed.
     Invalid = 2,
-    /// A threshold failed, a comparison regressed, or tuning found no passing settings.
+    /// A threshold failed, a comparison regressed, tuning found no passing settings, or `serve`
+    /// could not test its scenario.
     Failed = 99,
     /// Interrupted by a signal.
     Interrupted = 130,

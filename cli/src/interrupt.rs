@@ -1,5 +1,5 @@
 //! Handles SIGINT (Ctrl-C) and SIGTERM. After the first signal, Wavetank reports the runs that have
-//! finished. A second signal exits immediately.
+//! finished. A second signal exits immediately. `serve` also handles SIGHUP.
 
 use std::sync::{Arc, OnceLock, atomic::AtomicBool};
 
@@ -24,4 +24,24 @@ pub fn listen() -> &'static AtomicBool {
         }
         stop
     })
+}
+
+/// Like [`listen`], but SIGHUP also sets the flag, unless `nohup` started the process. SIGHUP never
+/// exits immediately, because closing a terminal can send it twice.
+pub fn listen_with_hangup() -> &'static AtomicBool {
+    let stop = listen();
+    #[cfg(unix)]
+    if let Some(stop) = STOP.get().filter(|_| !is_ignored(signal_hook::consts::SIGHUP)) {
+        let _ = flag::register(signal_hook::consts::SIGHUP, stop.clone());
+    }
+    stop
+}
+
+/// Returns whether the process ignores a signal. Only Linux tells this without unsafe code.
+#[cfg(unix)]
+fn is_ignored(signal: i32) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    mask.is_some_and(|mask| mask >> (signal - 1) & 1 == 1)
 }

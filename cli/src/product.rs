@@ -64,6 +64,9 @@ pub struct ConfigFiles {
     pub config: Vec<String>,
     #[command(flatten)]
     pub product_choice: ProductChoice,
+    /// Whether the command uses Consul's `datacenter`, which the others ignore.
+    #[arg(skip)]
+    pub uses_datacenter: bool,
 }
 
 impl ConfigFiles {
@@ -81,9 +84,17 @@ impl ConfigFiles {
             }
             return Ok(None);
         }
-        let imported = read(&files, None, &self.product_choice)?;
+        self.read_with_notes(&files, screen).map(Some)
+    }
+
+    /// Imports files and prints their notes.
+    fn read_with_notes(&self, files: &[PathBuf], screen: &Screen) -> Result<Imported, Failure> {
+        let mut imported = read(files, None, &self.product_choice)?;
+        if self.uses_datacenter && imported.datacenter.is_some() {
+            imported.notes.retain(|note| note.key.trim_start_matches('-') != "datacenter");
+        }
         print_notes(&imported, screen);
-        Ok(Some(imported))
+        Ok(imported)
     }
 
     /// Applies each `GROUP=FILE` argument to its group. `changes` are the overrides that the
@@ -115,8 +126,7 @@ impl ConfigFiles {
                     names.join(", ")
                 )));
             }
-            let imported = read(&files, None, &self.product_choice)?;
-            print_notes(&imported, screen);
+            let imported = self.read_with_notes(&files, screen)?;
             let preset = checked.as_ref().map(|checked| checked.preset);
             if let Some(preset) = preset.filter(|preset| !layers_match(&imported, &preset.config)) {
                 return Err(Failure::Usage(format!(

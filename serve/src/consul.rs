@@ -5,14 +5,14 @@ use wavetank_protocol::serf::{payloads::Tags, wire};
 use wavetank_sim_core::{Slot, plan::Plan};
 
 /// Returns the tags of a Consul client (`agent/consul/client_serf.go`) for each simulated slot,
-/// except those that its group sets.
-pub(crate) fn client_tags(plan: &Plan) -> Vec<(Slot, Tags)> {
+/// except those that its group sets. `configured` is the datacenter in the agent's config files.
+pub(crate) fn client_tags(plan: &Plan, configured: Option<&str>) -> Vec<(Slot, Tags)> {
     let simulated = plan.cluster.each_slot().filter(|(_, group, _)| group.real.is_none());
     let tags = simulated.map(|(slot, group, _)| {
         let id = format!("77617665-7461-4e6b-8000-{:012x}", slot.0);
         let tags = [
             ("role", "node"),
-            ("dc", group.datacenter()),
+            ("dc", configured.unwrap_or(group.datacenter())),
             ("segment", ""),
             ("id", &id),
             ("vsn", "2"),
@@ -27,10 +27,10 @@ pub(crate) fn client_tags(plan: &Plan) -> Vec<(Slot, Tags)> {
 }
 
 /// Returns the datacenter that the first group announces.
-pub(crate) fn datacenter(plan: &Plan) -> Option<String> {
+pub(crate) fn datacenter(plan: &Plan, configured: Option<&str>) -> Option<String> {
     let group = plan.cluster.groups.first()?;
     let tag = group.tags.iter().find(|(key, _)| key == "dc");
-    Some(tag.map_or(group.datacenter(), |(_, value)| value).to_owned())
+    Some(tag.map_or(configured.unwrap_or(group.datacenter()), |(_, value)| value).to_owned())
 }
 
 /// Fails if an agent's tags show that it would refuse the simulated nodes, which are Consul clients
@@ -50,7 +50,9 @@ pub(crate) fn check_agent(
         return Err("its pool accepts only servers, which `serve` cannot simulate");
     }
     if matches!(&*role, "consul" | "node") && datacenter.is_some_and(|simulated| simulated != own) {
-        return Err("it is in another datacenter; add `--set cluster.tags.dc=NAME`");
+        return Err(
+            "it is in another datacenter; add `--config FILE` or `--set cluster.tags.dc=NAME`",
+        );
     }
     Ok(())
 }

@@ -127,6 +127,12 @@ impl<'p> Cluster<'p> {
         Local(self.sim.lan().config(slot).clone(), self.sim.lan().host(slot).member(), address)
     }
 
+    /// Returns the name on a slot.
+    pub fn name(&mut self, slot: Slot) -> String {
+        let member = self.sim.lan().host(slot).member();
+        self.tables().interner.name(member).to_owned()
+    }
+
     /// Returns the socket address of a real agent. Only allowed addresses have an ID.
     pub fn real_address(&self, id: AddressId) -> Option<SocketAddr> {
         let addresses = self.agents.get(&self.sim.lan().slot_at(id))?;
@@ -174,7 +180,7 @@ impl<'p> Cluster<'p> {
     /// Records a TCP message of `len` bytes from an agent to `to`, which names `alive` members.
     pub fn record_stream(&mut self, slot: Slot, to: AddressId, alive: &[MemberId], len: usize) {
         let sim = self.sim.lan();
-        self.observer.borrow_mut().count_sent(slot, len);
+        self.observer.borrow_mut().count_sent(slot, len, sim.now());
         if alive.contains(&sim.host(slot).member()) && sim.can_stream(slot, sim.slot_at(to)) {
             let now = sim.now();
             self.observer.borrow_mut().record_announcement(slot, now);
@@ -195,8 +201,8 @@ impl<'p> Cluster<'p> {
         addresses.insert(address, id);
         self.real_ids.insert(address, id);
         self.newcomer = Some(slot);
-        let (member, now) = (self.sim.lan().host(slot).member(), self.sim.now());
-        self.observer.borrow_mut().add_address(now, (slot, member), address);
+        let (name, now) = (self.name(slot), self.sim.now());
+        self.observer.borrow_mut().add_address(now, (slot, name), address);
         Some(id)
     }
 

@@ -14,8 +14,12 @@ mod keys;
 mod observer;
 mod server;
 mod sockets;
+mod verdict;
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
 
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::plan::Plan;
@@ -23,6 +27,7 @@ use wavetank_sim_core::plan::Plan;
 pub use ipnet::IpNet;
 pub use keys::parse_keys;
 pub use server::Server;
+pub use verdict::HARMLESS_LAG;
 pub use wavetank_protocol::Key;
 
 /// The settings of a [`Server`].
@@ -40,8 +45,10 @@ pub struct Options {
     pub answer: Vec<u8>,
     /// Whether simulated nodes announce the tags of Consul clients.
     pub consul_clients: bool,
-    /// Whether the clock starts only when the first agent joins.
-    pub wait: bool,
+    /// The datacenter of those Consul clients that have no `dc` tag.
+    pub datacenter: Option<String>,
+    /// If set, the clock starts only when the first agent joins. The run fails if that takes longer.
+    pub wait: Option<Duration>,
 }
 
 impl Options {
@@ -55,7 +62,8 @@ impl Options {
             labels: vec![String::new()],
             answer: b"ok".to_vec(),
             consul_clients: false,
-            wait: false,
+            datacenter: None,
+            wait: None,
         }
     }
 }

@@ -1,16 +1,19 @@
 //! Records what the simulated nodes observe of real agents.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 use wavetank_protocol::{
     Nanos, Time,
-    member::{MemberId, Status},
-    swim::Event,
+    member::{MemberState, Status},
 };
 use wavetank_sim_core::{
     Slot,
     metrics::{self, Precondition},
     outcome::{Counter, Gauge, ObservedStatus, Outcome, RealAgent, RealSuspicion, Sample},
+    pool::RealChange,
     watch::{self, EventContext, Watch},
 };
 
@@ -22,8 +25,13 @@ const MAX_SUSPICIONS: usize = 1000;
 #[derive(Debug, Default)]
 struct Agent {
     record: RealAgent,
-    /// The newest incarnation and status that any node has accepted, or `None` before the join.
-    newest: Option<(u32, Status)>,
+    /// The newest record that any node has accepted and that no partition explains, or `None`
+    /// before the join.
+    newest: Option<MemberState>,
+    /// A newer death that a partition explains, and when the first node accepted it.
+    excused_death: Option<(MemberState, Time)>,
+    /// When the agent last sent anything, even if the simulated network dropped it.
+    heard: Time,
     /// When the agent last told a simulated node that it is alive, in a push/pull sync.
     announced: Nanos,
     /// The time that the agent was alive or suspect, up to its last change of status.
@@ -34,7 +42,12 @@ struct Agent {
 
 impl Agent {
     fn is_member(&self) -> bool {
-        self.newest.is_some_and(|(_, status)| !status.is_dead_or_left())
+        self.newest.is_some_and(|newest| !newest.status.is_dead_or_left())
+    }
+
+    fn is_superseded_by(&self, state: MemberState) -> bool {
+        let rank = |state: MemberState| (state.incarnation, state.status);
+        self.newest.map(rank) < Some(rank(state))
     }
 
     fn uptime_at(&self, now: Nanos) -> Nanos {
@@ -46,7 +59,8 @@ impl Agent {
 #[derive(Debug, Default)]
 pub(crate) struct Observer {
     pub notices: Vec<Notice>,
-    slots: BTreeMap<MemberId, Slot>,
+    /// The agents whose newest record has changed since [`Self::take_changed`].
+    changed: BTreeSet<Slot>,
     agents: BTreeMap<Slot, Agent>,
     suspicions: u64,
     deaths: u64,
@@ -54,16 +68,10 @@ pub(crate) struct Observer {
 
 impl Observer {
     /// Records an agent's first or new address.
-    pub fn add_address(
-        &mut self,
-        now: Time,
-        (slot, member): (Slot, MemberId),
-        address: SocketAddr,
-    ) {
-        self.slots.insert(member, slot);
+    pub fn add_address(&mut self, now: Time, (slot, name): (Slot, String), address: SocketAddr) {
         let agent = self.agents.entry(slot).or_default();
-        agent.record.address = address.to_string();
-        if let Some((_, status)) = agent.newest {
+        (agent.record.name, agent.record.address) = (name, address.to_string());
+        if let Some(MemberState { status, .. }) = agent.newest {
             let note = if status == Status::Left { "" } else { ", which may cause name conflicts" };
             let text = format!("{} moved to {address}{note}", agent.record.name.escape_debug());
             self.notices.push(Notice::Event(now.since_start(), text));
@@ -71,9 +79,10 @@ impl Observer {
     }
 
     /// Counts bytes that an agent sent.
-    pub fn count_sent(&mut self, slot: Slot, bytes: usize) {
+    pub fn count_sent(&mut self, slot: Slot, bytes: usize, now: Time) {
         if let Some(agent) = self.agents.get_mut(&slot) {
             agent.record.bytes_sent += bytes as u64;
+            agent.heard = now;
         }
     }
 
@@ -89,6 +98,50 @@ impl Observer {
         if let Some(agent) = self.agents.get_mut(&slot) {
             agent.record.bytes_received += bytes as u64;
         }
+    }
+
+    /// Handles a change to a simulated node's record of an agent.
+    pub fn record_change(&mut self, RealChange { at, slot, old, new, is_excused }: RealChange) {
+        let Some(agent) = self.agents.get_mut(&slot) else { return };
+        // A restarted agent starts over at incarnation 1, which nodes accept once they have reaped it.
+        let is_back = new.status == Status::Alive
+            && !agent.is_member()
+            && agent.announced > agent.record.status_since_ns
+            && old.is_none_or(Status::is_dead_or_left);
+        // A node that missed a leave later declares the agent dead, at the same incarnation.
+        if !is_back && !agent.is_superseded_by(new) {
+            return;
+        }
+        if !is_excused {
+            self.accept(slot, at, new);
+        } else if new.status == Status::Dead
+            && agent.excused_death.is_none_or(|(known, _)| known.incarnation < new.incarnation)
+        {
+            agent.excused_death = Some((new, at));
+        }
+    }
+
+    /// Stops excusing the death of each agent that has since been silent for longer than `limit`.
+    /// Nodes do not probe a dead member, so none of them might notice that the agent is gone.
+    pub fn confirm_deaths(&mut self, now: Time, limit: Nanos) {
+        let silent = self.agents.iter().filter_map(|(&slot, agent)| {
+            let (death, at) = agent.excused_death?;
+            (now - at.max(agent.heard) > limit).then_some((slot, death))
+        });
+        for (slot, death) in silent.collect::<Vec<_>>() {
+            self.accept(slot, now, death);
+        }
+    }
+
+    /// Returns the newest record of each agent for which it has changed since the last call.
+    pub fn take_changed(&mut self) -> Vec<(Slot, MemberState)> {
+        let changed = std::mem::take(&mut self.changed).into_iter();
+        changed.filter_map(|slot| Some((slot, self.newest(slot)?))).collect()
+    }
+
+    /// Returns an agent's newest record, or `None` if it never joined.
+    pub fn newest(&self, slot: Slot) -> Option<MemberState> {
+        self.agents.get(&slot)?.newest
     }
 
     /// Returns the number of agents that are alive or suspect, and the bytes that all agents have
@@ -128,14 +181,24 @@ impl Observer {
         );
         outcome.add_precondition(Precondition::RealAgent, !records.is_empty());
         outcome.real_agents = Some(records);
+        outcome.rank_problems();
+    }
+
+    /// Makes a record an agent's newest one, and reports any change of status.
+    fn accept(&mut self, slot: Slot, at: Time, state: MemberState) {
+        let now = at.since_start();
+        let change = self.change(slot, now, state);
+        self.notices.extend(change.map(|text| Notice::Event(now, text)));
+        self.changed.insert(slot);
     }
 
     /// Records a real agent's new status, and returns a description of the change.
-    fn change(&mut self, slot: Slot, now: Nanos, newest: (u32, Status)) -> Option<String> {
+    fn change(&mut self, slot: Slot, now: Nanos, newest: MemberState) -> Option<String> {
         let agent = self.agents.get_mut(&slot)?;
         let (old, new, uptime) =
-            (agent.newest.map(|(_, status)| status), newest.1, agent.uptime_at(now));
+            (agent.newest.map(|old| old.status), newest.status, agent.uptime_at(now));
         agent.newest = Some(newest);
+        agent.excused_death = agent.excused_death.filter(|_| new == Status::Suspect);
         if old == Some(new) {
             return None;
         }
@@ -177,30 +240,11 @@ impl Observer {
         agent.is_suspected &= matches!(new, Status::Suspect | Status::Dead);
         Some(format!("{} {change}", record.name.escape_debug()))
     }
-
-    fn on_swim(&mut self, context: EventContext<'_>, event: &Event) {
-        let Event::StateChanged { member, old, new, .. } = *event else { return };
-        let Some(&slot) = self.slots.get(&member) else { return };
-        let Some(agent) = self.agents.get_mut(&slot) else { return };
-        let (now, new) = (context.now.since_start(), context.interner.state(new));
-        // A restarted agent starts over at incarnation 1, which nodes accept once they have reaped it.
-        let is_back = new.status == Status::Alive
-            && !agent.is_member()
-            && agent.announced > agent.record.status_since_ns
-            && old.is_none_or(|old| context.interner.state(old).status.is_dead_or_left());
-        // A node that missed a leave later declares the agent dead, at the same incarnation.
-        if is_back || agent.newest < Some((new.incarnation, new.status)) {
-            context.interner.name(member).clone_into(&mut agent.record.name);
-            let change = self.change(slot, now, (new.incarnation, new.status));
-            self.notices.extend(change.map(|text| Notice::Event(now, text)));
-        }
-    }
 }
 
 impl Watch for Observer {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         let text = match event {
-            watch::Event::Swim(event) => return self.on_swim(context, event),
             watch::Event::Script { entry, action, slots } => match slots.len() {
                 0 => format!("{entry}: {action}"),
                 1 => format!("{entry}: {action} (1 node)"),

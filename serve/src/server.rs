@@ -13,9 +13,10 @@ use mio::Events;
 use wavetank_protocol::{
     Nanos, Time,
     codec::{Codec, Directory as _, canonical},
+    formulas::suspicion_limits,
     member::AddressId,
     message::Packet,
-    serf::payloads::Answer,
+    serf::{payloads::Answer, wire},
     time::{MILLISECOND, SECOND},
     wire::Malformed,
 };
@@ -35,6 +36,7 @@ use crate::{
     is_allowed, keys,
     observer::Observer,
     sockets::{Sockets, Source, reserve_files},
+    verdict,
 };
 
 /// The longest that one step waits for the sockets.
@@ -59,6 +61,10 @@ pub struct Server<'p> {
     events: Events,
     /// When the clock started, or `None` while waiting for the first agent.
     pub(crate) started: Option<Instant>,
+    /// When the server began to wait for the first agent, and how long it may wait.
+    wait: Option<(Instant, Duration)>,
+    /// The longest that a running agent can be silent without being declared dead.
+    max_silence: Nanos,
     /// The longest lag in each second.
     lags: Gauge,
     /// The current second, and the longest lag in it.
@@ -76,7 +82,9 @@ impl<'p> Server<'p> {
     /// Fails if the plan is not [supported](check_supported), a key is missing, the listen address
     /// is not allowed or is in use, or there are too few file descriptors.
     pub fn bind(plan: &'p Plan, options: Options) -> Result<Self, Error> {
-        let Options { listen, allow, keys, labels, answer, consul_clients, wait } = options;
+        let Options { listen, allow, keys, labels, answer, consul_clients, datacenter, wait } =
+            options;
+        let datacenter = datacenter.as_deref();
         check_supported(plan)?;
         let (listen, nodes) = (canonical(listen), plan.cluster.simulated_slots());
         let ip = listen.ip();
@@ -105,7 +113,7 @@ impl<'p> Server<'p> {
                 ))
             })?;
         }
-        let tags = if consul_clients { consul::client_tags(plan) } else { Vec::new() };
+        let tags = if consul_clients { consul::client_tags(plan, datacenter) } else { Vec::new() };
         let observer = Rc::new(RefCell::new(Observer::default()));
         let setup = Setup { watch: Some(Box::new(Rc::clone(&observer))), tags, ..Setup::default() };
         let mut sim = Simulation::with(plan, plan.seed, setup);
@@ -113,7 +121,7 @@ impl<'p> Server<'p> {
         sim.lan_mut().set_audits(false);
         sim.lan_mut().tables().coordinates.prefault();
         let mut cluster = Cluster::new(plan, sim, observer, sockets, allow);
-        cluster.datacenter = consul::datacenter(plan).filter(|_| consul_clients);
+        cluster.datacenter = consul::datacenter(plan, datacenter).filter(|_| consul_clients);
         Ok(Self {
             plan,
             cluster,
@@ -123,7 +131,9 @@ impl<'p> Server<'p> {
             buffer: vec![0; 1 << 16],
             ready: BTreeSet::new(),
             events: Events::with_capacity(1024),
-            started: (!wait).then(Instant::now),
+            started: wait.is_none().then(Instant::now),
+            wait: wait.map(|timeout| (Instant::now(), timeout)),
+            max_silence: max_silence(plan),
             lags: Gauge::new(&metrics::REAL_LAG),
             recent_lag: (0, 0),
             unreported_lag: 0,
@@ -151,11 +161,16 @@ impl<'p> Server<'p> {
 
     /// Returns the notices since the last call.
     pub fn take_notices(&mut self) -> Vec<Notice> {
-        std::mem::take(&mut self.cluster.observer.borrow_mut().notices)
+        let mut notices = std::mem::take(&mut self.cluster.observer.borrow_mut().notices);
+        notices.sort_by_key(|notice| match notice {
+            Notice::Event(at, _) => Some(*at),
+            Notice::Warning(_) => None,
+        });
+        notices
     }
 
     /// Waits up to 50ms for traffic or for the next simulated event, and handles both. Returns
-    /// `false` once the run has ended.
+    /// `false` once the run has ended, or the wait for the first agent has timed out.
     ///
     /// # Errors
     ///
@@ -186,16 +201,30 @@ impl<'p> Server<'p> {
     /// Ends the run and returns its outcome. `early_end` is the reason to report if the run ends
     /// before the plan's duration.
     pub fn finish(mut self, early_end: Option<&str>) -> Outcome {
-        let mut sim = self.cluster.sim;
+        let slots = self.plan.cluster.real_slots();
+        let names = slots.iter().map(|slot| (slot, self.cluster.name(slot))).collect();
+        let timeout = self.wait.filter(|_| self.has_timed_out()).map(|(_, timeout)| timeout);
+        let (mut sim, observer) = (self.cluster.sim, self.cluster.observer);
         let end = sim.now().since_start();
         if let Some(why) = early_end.filter(|_| end < self.plan.duration) {
             sim.lan_mut().record_early_end(why.to_owned());
         }
         let mut outcome = sim.finish();
-        self.cluster.observer.take().finish(end, &mut outcome);
         self.lags.add(self.recent_lag.1 as f64);
         outcome.gauges.push(self.lags);
+        let observer = observer.take();
+        let agents = verdict::Agents { plan: self.plan, names, observer: &observer };
+        let first = self.wait.and_then(|_| agents.missing_first(timeout));
+        let absent = first.or_else(|| agents.missing_awaited(&outcome.unlisted.absent));
+        let lag = verdict::excessive_lag(self.plan, self.lags.max as Nanos);
+        outcome.unlisted.untested = absent.into_iter().chain(lag).collect();
+        observer.finish(end, &mut outcome);
         outcome
+    }
+
+    /// Returns whether the wait for the first agent has lasted too long.
+    fn has_timed_out(&self) -> bool {
+        self.started.is_none() && self.wait.is_some_and(|(since, limit)| since.elapsed() >= limit)
     }
 
     /// Returns the time since the clock started.
@@ -206,12 +235,13 @@ impl<'p> Server<'p> {
     /// Simulates up to the clock, and sends what has reached real agents. Returns whether the run
     /// continues.
     fn advance(&mut self) -> bool {
-        let Some(clock) = self.clock() else { return true };
+        let Some(clock) = self.clock() else { return !self.has_timed_out() };
         let sim = &mut self.cluster.sim;
         let (from, next_event) =
             (sim.now().since_start(), sim.lan().next_event_time().since_start());
         let until = clock.min(from + MAX_ADVANCE).min(self.plan.duration);
         sim.advance(Time(until));
+        self.update_agents();
         while let Some(output) = self.cluster.sim.lan_mut().next_real_output() {
             match output {
                 RealOutput::Packet { from, to, header, messages } => {
@@ -230,6 +260,29 @@ impl<'p> Server<'p> {
             sim.lan_mut().record_early_end("memory limit exceeded".to_owned());
         }
         until < self.plan.duration && !sim.lan_mut().exceeds_memory()
+    }
+
+    /// Updates the status of real agents, and tells the simulation which of them are members.
+    fn update_agents(&mut self) {
+        let (now, mut observer) = (self.cluster.sim.now(), self.cluster.observer.borrow_mut());
+        let pool = self.cluster.sim.lan_mut();
+        while let Some(change) = pool.next_real_change() {
+            observer.record_change(change);
+        }
+        observer.confirm_deaths(now, self.max_silence);
+        let changed = observer.take_changed();
+        // The simulation may call its watcher.
+        drop(observer);
+        for (slot, state) in changed {
+            if state.status.is_dead_or_left() {
+                pool.remove_real_member(slot);
+            } else {
+                let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+                let tags = wire::tags::decode(self.codec.meta(state.member, state.attributes));
+                let tags = tags.iter().flatten().map(|(key, value)| (text(key), text(value)));
+                pool.add_real_member(slot, tags.collect());
+            }
+        }
     }
 
     fn record_lag(&mut self, clock: Nanos, simulated: Nanos) {
@@ -273,7 +326,7 @@ impl<'p> Server<'p> {
             Ok(decoded) => {
                 let Some(sender) = cluster.packet_sender(from) else { return true };
                 let slot = cluster.sim.lan().slot_at(sender);
-                cluster.observer.borrow_mut().count_sent(slot, len);
+                cluster.observer.borrow_mut().count_sent(slot, len, cluster.sim.now());
                 decoded
                     .packets()
                     .for_each(|packet| cluster.sim.lan_mut().send_from_real(sender, to, &packet));
@@ -293,4 +346,13 @@ impl<'p> Server<'p> {
         };
         self.cluster.warn(format!("unreadable message from {}: {error}{help}", from.ip()));
     }
+}
+
+/// Returns the longest time between an agent's probes, plus the shortest suspicion.
+fn max_silence(plan: &Plan) -> Nanos {
+    let limits = plan.cluster.configs.iter().map(|config| {
+        let between_probes = config.probe_interval * u64::from(config.awareness_max_multiplier);
+        between_probes + suspicion_limits(config, plan.cluster.slots()).min
+    });
+    limits.max().unwrap_or(0)
 }

@@ -100,6 +100,10 @@ pub struct Unlisted {
     /// reach all nodes in time. Also events that found no leader, and stalled rollouts.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub absent: Vec<String>,
+    /// The reasons why a run in real time did not test its scenario, such as an agent that never
+    /// joined. Each one fails the run.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub untested: Vec<String>,
 }
 
 impl Unlisted {
@@ -394,7 +398,7 @@ pub struct RealAgent {
     pub address: String,
     /// When the first simulated node accepted the agent.
     pub joined_ns: Nanos,
-    /// The agent's newest status on any simulated node.
+    /// The agent's newest status on any simulated node, unless a partition explains that status.
     pub status: ObservedStatus,
     /// When the agent got that status.
     pub status_since_ns: Nanos,

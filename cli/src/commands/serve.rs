@@ -1,6 +1,7 @@
 //! `wavetank serve`: runs a scenario in real time, on sockets that real agents can join.
 
 use std::{
+    io::{self, IsTerminal},
     net::{IpAddr, SocketAddr},
     path::PathBuf,
     sync::atomic::Ordering,
@@ -18,7 +19,9 @@ use wavetank::{
     },
     sim_core::{outcome::Unit, sanitize::sanitize_plain},
 };
-use wavetank_serve::{IpNet, Key, Notice, Options, Server, Status, check_supported, parse_keys};
+use wavetank_serve::{
+    HARMLESS_LAG, IpNet, Key, Notice, Options, Server, Status, check_supported, parse_keys,
+};
 
 use crate::{
     args,
@@ -33,8 +36,6 @@ use crate::{
 const KEY_VARIABLE: &str = "WAVETANK_ENCRYPT_KEY";
 /// The number of real agents that may join if the scenario does not say.
 const DEFAULT_AGENTS: u32 = 16;
-/// The lag above which the status line says that the simulation is behind, in nanoseconds.
-const BEHIND: u64 = 250_000_000;
 
 /// Run a scenario in real time, so that real agents can join it
 #[derive(clap::Args, Debug)]
@@ -46,6 +47,9 @@ real agents passes through the simulated network. These runs are not
 deterministic, and simulated Consul clients make no RPCs.
 
 Without a SCENARIO, the cluster idles for an hour or until Ctrl-C.
+
+The run fails with exit code 99 if an awaited agent never joins, or if the
+simulation falls more than one probe interval behind real time.
 
 For encryption, pass --keyring or set WAVETANK_ENCRYPT_KEY to a base64 key.
 
@@ -71,6 +75,10 @@ pub struct Args {
     /// Start the clock when the first agent joins
     #[arg(long)]
     wait: bool,
+    /// Fail if `--wait` sees no agent for this long
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = args::time)]
+    #[arg(requires = "wait")]
+    wait_timeout: u64,
     /// Payload with which simulated nodes respond to a real agent's queries
     #[arg(long, value_name = "TEXT", default_value = "ok", value_parser = answer)]
     answer: String,
@@ -109,7 +117,7 @@ fn network(text: &str) -> Result<IpNet, String> {
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
-    let stop = interrupt::listen();
+    let (stop, has_terminal) = (interrupt::listen_with_hangup(), io::stdout().is_terminal());
     let keys = keys(args)?;
     let scenario = scenario(args, keys.len(), screen)?;
     let checked = scenario.check()?;
@@ -124,7 +132,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         labels: checked.labels.clone(),
         answer: args.answer.clone().into_bytes(),
         consul_clients: matches!(checked.preset.name, "consul-lan" | "consul-dev"),
-        wait: args.wait,
+        datacenter: scenario.imported_datacenter().map(str::to_owned),
+        wait: args.wait.then(|| Duration::from_nanos(args.wait_timeout)),
     };
     let mut server = Server::bind(plan, options).map_err(failure)?;
     if let Some(limit) = heap::limit(memory, 0) {
@@ -164,6 +173,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     // The default scenario has nothing to finish.
     let is_interrupted = is_running && args.scenario.is_some();
     let outcome = server.finish(is_interrupted.then_some("interrupted"));
+    let untested = outcome.unlisted.untested.clone();
     let report = scenario.report_of(&checked, vec![outcome.into()]);
 
     let written = output.map(|output| folder::write(&output, &report, &checked.resolved(), false));
@@ -173,9 +183,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let file = args.scenario.clone().filter(|name| std::path::Path::new(name).is_file());
     let options = RenderOptions { file, lines, ..screen.render_options(args.full, out) };
     let gap = if args.format == Format::Text { "\n" } else { "" };
-    screen.report(args.format, &format!("{gap}{}", report.render(args.format, &options)))?;
+    let text = format!("{gap}{}", report.render(args.format, &options));
+    // A terminal that has been closed cannot show the report, but the files still have it.
+    screen.report(args.format, &text).or_else(|e| if has_terminal { Ok(()) } else { Err(e) })?;
     written.transpose()?;
-    match report.unfinished.first() {
+    match report.unfinished.iter().find(|why| !untested.contains(why)) {
         _ if is_interrupted => Ok(Exit::Interrupted),
         Some(why) => Err(Failure::Runtime(format!(
             "{why}; raise `--memory`, or use fewer nodes or less real traffic"
@@ -211,7 +223,8 @@ fn keys(args: &Args) -> Result<Vec<Key>, Failure> {
 
 /// Returns the scenario for one run, with places for real agents and with `keys` keys installed.
 fn scenario(args: &Args, keys: usize, screen: &Screen) -> Result<Scenario, Failure> {
-    let source = &args.source;
+    let mut source = args.source.clone();
+    source.config.uses_datacenter = true;
     if source.changes.seeds.is_some() {
         return Err(Failure::Usage(
             "`serve` runs once; use `--seed` instead of `--seeds`".to_owned(),
@@ -276,7 +289,7 @@ impl<'a> Display<'a> {
                 brief((bytes as f64 / elapsed.as_secs_f64()).round(), Unit::BytesPerSecond)
             });
         let pace = match status.lag {
-            lag if lag > BEHIND => format!("{} behind", brief(lag as f64, Unit::Nanoseconds)),
+            lag if lag > HARMLESS_LAG => format!("{} behind", brief(lag as f64, Unit::Nanoseconds)),
             _ => "keeping up".to_owned(),
         };
         let (simulated, real) = (brief(status.simulated as f64, Unit::Count), status.real);

@@ -64,6 +64,15 @@ impl LocalStates {
     }
 }
 
+impl Shared {
+    /// Returns the Lamport time and content of each user event in a push/pull state in transit.
+    pub fn state_events(&self, id: u32) -> impl Iterator<Item = (LTime, MessageBodyId)> {
+        let state = id.checked_sub(1).and_then(|i| self.states.entries.get(i as usize));
+        let entries = state.into_iter().flat_map(|state| state.events.entries());
+        entries.map(|entry| (entry.ltime, entry.item))
+    }
+}
+
 impl Serf {
     /// Copies the state for a push/pull sync (`LocalState`; serf 7.1). `event_buffer` is the
     /// capacity of the event buffer, and `members` is a copy of the member table.

@@ -66,7 +66,8 @@ impl Report {
         let summaries = METRICS.iter().filter_map(|m| Some((m.name.into(), summary(&report, m)?)));
         report.metrics = summaries.collect();
         report.thresholds = thresholds.iter().map(|t| judge(&report, t)).collect();
-        report.unfinished = ended_early(&report.runs).into_iter().collect();
+        let untested = report.runs.iter().flat_map(|run| run.unlisted.untested.iter().cloned());
+        report.unfinished = ended_early(&report.runs).into_iter().chain(untested).collect();
         report.passed = report.passed();
         report
     }

@@ -401,7 +401,8 @@ impl RunWithCurves {
         let is_kept =
             |event: &PerformedEntry| build::is_early_end(event) || event.action == "refused";
         let happened = self.run.happened.into_iter().filter(is_kept).collect();
-        let unlisted = Unlisted { absent: self.run.unlisted.absent, ..Unlisted::default() };
+        let Unlisted { absent, untested, .. } = self.run.unlisted;
+        let unlisted = Unlisted { absent, untested, ..Unlisted::default() };
         let (troubles, status_timelines) = Default::default();
         Run { happened, troubles, status_timelines, unlisted, delays, ..self.run }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wavetank_applications::Config;
 use wavetank_sim_core::{
     Slot,
-    plan::{Candidates, Cluster, EntryIndex, Group, Pick, Role, Selector, SlotSet},
+    plan::{Candidates, Cluster, EntryIndex, Group, Pick, RealNames, Role, Selector, SlotSet},
 };
 
 use crate::{
@@ -81,6 +81,14 @@ impl<'a> SelectorScope<'a> {
     pub fn with_real_agents(&self) -> Self {
         let groups = self.cluster.map_or(&[][..], |cluster| &cluster.groups);
         Self { groups, picks: self.picks.clone(), labels: self.labels.clone(), ..*self }
+    }
+
+    /// Returns a scope in which selectors also match the real agents whose names are known.
+    pub fn with_listed_agents(&self) -> Self {
+        let mut scope = self.with_real_agents();
+        let known = scope.groups.partition_point(|group| group.real != Some(RealNames::Any));
+        scope.groups = &scope.groups[..known];
+        scope
     }
 
     /// Whether any group has this label.

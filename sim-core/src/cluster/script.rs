@@ -477,7 +477,7 @@ impl Simulation<'_> {
         let now = self.lan.kernel.now;
         let occurrence = Occurrence { entry: index, nth };
         if let Action::AwaitJoin { who } = &entry.action
-            && !who.iter().all(|slot| self.lan.kernel.metrics.joined_real.contains(&slot))
+            && !who.iter().all(|slot| self.lan.kernel.metrics.real.members.contains_key(&slot))
         {
             self.script.stalled.insert(index);
             return self.schedule(now + POLL_INTERVAL, Task::Occur { entry: index, nth });

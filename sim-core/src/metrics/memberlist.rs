@@ -255,6 +255,6 @@ metrics! {
         "real agent inbound bandwidth" "payload bytes received per real agent per second" }
     REAL_LAG "real.lag" { Gauge Nanoseconds RealAgents Lower [Max] [] None
         Symptom(Unlisted "Simulation lag" "the simulation fell behind the clock"
-            "the results are unreliable")
+            "times may be inflated")
         "simulation lag" "how far the simulation was behind the clock" }
 }

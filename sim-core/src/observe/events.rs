@@ -21,13 +21,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
         self.levels.close_bins_until(now);
         self.advance(cluster);
         match event {
-            Event::StateChanged { member, new, .. } if self.is_real_member(member, cluster) => {
-                let subject = cluster.slot_of[member.index()];
-                match cluster.interner.state(new).status {
-                    Status::Alive => _ = self.joined_real.insert(subject),
-                    Status::Dead | Status::Left => _ = self.joined_real.remove(&subject),
-                    Status::Suspect => {}
-                }
+            Event::StateChanged { member, old, new, .. }
+                if self.is_real_member(member, cluster) =>
+            {
+                let old = old.map(|old| cluster.interner.state(old).status);
+                self.real_state_changed(slot, old, cluster.interner.state(new), cluster);
             }
             Event::Reaped { member, .. } if self.is_real_member(member, cluster) => {}
             Event::StateChanged { member, old, new, from, via } => {
@@ -57,7 +55,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
             Event::Accused { member, incarnation, after } => {
                 let (began, least) = (now.saturating_sub(after), cluster.probe_timeout(slot));
                 let subject = cluster.slot_of[member.index()];
-                if !self.reachability.was_partitioned_since(slot, subject, began, now, least) {
+                if !self.reachability.was_partitioned_since(slot, subject, began, now, least)
+                    || self.is_isolated_real(subject)
+                {
                     self.accusations.add(member, incarnation, now);
                 }
             }

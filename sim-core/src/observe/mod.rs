@@ -18,6 +18,7 @@ pub mod measures;
 mod open_changes;
 mod process_table;
 pub(crate) mod reachability;
+pub(crate) mod real;
 pub(crate) mod recipients;
 pub(crate) mod results;
 pub mod samples;
@@ -61,6 +62,7 @@ use list_checks::{ListChecks, Truth};
 use measures::{MeasureSet, Measures};
 use open_changes::OpenChanges;
 use reachability::{Reachability, SideMap};
+use real::RealMembers;
 use recipients::Ending;
 use results::Results;
 use samples::{RawSample, Samples};
@@ -168,8 +170,7 @@ pub struct MetricsCollector<M> {
     udp: UdpCheck,
     /// The first slot of the real agents, if the plan has any. Records about them are not measured.
     first_real: Option<Slot>,
-    /// The real agents that were alive in the most recent change to any node's view.
-    pub(crate) joined_real: BTreeSet<Slot>,
+    pub(crate) real: RealMembers,
     /// Whether the plan has nodes that join under another node's name.
     has_duplicate_names: bool,
     pub(crate) open_changes: OpenChanges,

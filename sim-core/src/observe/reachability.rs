@@ -333,6 +333,13 @@ impl Reachability {
         self.current().is_partitioned(a, b)
     }
 
+    /// Returns whether a slot is partitioned from all running nodes.
+    pub fn is_isolated(&self, slot: Slot) -> bool {
+        let Epoch { sides, running, partitioned, .. } = self.current();
+        let mut occupied = (0..running.len()).filter(|&side| running[side] > 0);
+        self.has_partitions() && occupied.all(|side| partitioned.contains(sides.side(slot), side))
+    }
+
     /// Returns whether a partition lasting at least `least` separated two slots at any time since
     /// `since`. An ongoing partition is measured up to `now`.
     pub fn was_partitioned_since(

@@ -237,7 +237,7 @@ impl Results {
         };
         let curves = self.tallies.iter().filter_map(dropped).collect();
         let Unlisted { happened, troubles, .. } = self.unlisted;
-        Unlisted { happened, troubles, curves, absent: Vec::new() }
+        Unlisted { happened, troubles, curves, ..Unlisted::default() }
     }
 
     /// Returns the incidents for changes that did not reach all nodes, and the number omitted.

@@ -81,7 +81,7 @@ use outbox::{
 };
 use processes::History;
 use real::RealAgents;
-pub use real::{Dial, RealOutput};
+pub use real::{Dial, RealChange, RealOutput};
 
 /// Simulated time between view compactions.
 const COMPACTION_INTERVAL: Nanos = 100 * MILLISECOND;

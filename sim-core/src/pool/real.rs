@@ -1,8 +1,8 @@
 //! Connects real agents to the simulated network (`wavetank serve`).
 //!
-//! A real agent has a slot but no process, so the timeline and the metrics treat the slot as never
-//! started. What arrives at the slot becomes a [`RealOutput`], which the caller sends to the agent.
-//! What the agent sends enters the network at the slot.
+//! A real agent has a slot but no process, so the timeline and the health checks treat the slot as
+//! never started. What arrives at the slot becomes a [`RealOutput`], which the caller sends to the
+//! agent. What the agent sends enters the network at the slot.
 
 use std::collections::VecDeque;
 
@@ -10,6 +10,7 @@ use rustc_hash::FxHashSet;
 use wavetank_protocol::{
     member::{AddressId, MemberId, MemberStateId},
     message::{Message, MessageKind, Packet},
+    serf::payloads::{SerfMessage, Tags},
     swim::{Event, StreamAction, StreamError, StreamKind, StreamMessage},
     tables::Tables,
 };
@@ -18,9 +19,15 @@ use super::{
     Pool,
     addresses::Endpoint,
     packet,
+    serf::measures::MessageKey,
     streams::{Connection, Flight},
 };
-use crate::{Slot, arena::Block};
+pub use crate::observe::real::RealChange;
+use crate::{
+    Slot,
+    arena::Block,
+    observe::{reachability::accept_each_other, real::RealMember},
+};
 
 /// Identifies a TCP connection that a simulated node opened to a real agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,11 +132,76 @@ impl Pool<'_> {
         self.real.outputs.pop_front()
     }
 
+    /// Returns the oldest change to a simulated node's record of a real agent.
+    pub fn next_real_change(&mut self) -> Option<RealChange> {
+        self.kernel.metrics.real.changes.pop_front()
+    }
+
+    /// Records that a real agent is a member with these tags. `await-join` stops waiting for it,
+    /// and it is expected to receive user events and to answer queries.
+    pub fn add_real_member(&mut self, slot: Slot, tags: Tags) {
+        let members = &mut self.kernel.metrics.real.members;
+        let since = members.get(&slot).map_or(self.kernel.now, |member| member.since);
+        members.insert(slot, RealMember { since, tags });
+    }
+
+    /// Records that a real agent has left or is dead.
+    pub fn remove_real_member(&mut self, slot: Slot) {
+        self.kernel.metrics.real.members.remove(&slot);
+        self.kernel.metrics.real_stopped(slot, self.kernel.now);
+        self.release_waiting_entries();
+    }
+
+    /// Records that a real agent has the user events in a push/pull state that it sends or
+    /// receives. Serf does not gossip about events that arrive this way.
+    pub(super) fn record_synced_events(&mut self, slot: Slot, message: StreamMessage) {
+        let StreamMessage::State { user_state, .. } = message else { return };
+        for (ltime, body) in self.world.delegates.serf.state_events(user_state) {
+            self.kernel.metrics.real_heard(slot, MessageKey::Event(ltime, body), self.kernel.now);
+        }
+        self.release_waiting_entries();
+    }
+
+    /// Records the user event or query that a real agent must have received to send a message.
+    fn record_gossip(&mut self, slot: Slot, message_id: u32) {
+        let key = match self.payloads().message(message_id) {
+            SerfMessage::Event { ltime, body, .. } => MessageKey::Event(ltime, body),
+            SerfMessage::Query { ltime, id, .. } => MessageKey::Query(ltime, id),
+            SerfMessage::Response { ltime, id, from, .. } if self.slot_of(from) == slot => {
+                MessageKey::Query(ltime, id)
+            }
+            SerfMessage::Foreign
+            | SerfMessage::Leave { .. }
+            | SerfMessage::Join { .. }
+            | SerfMessage::Response { .. }
+            | SerfMessage::Relay { .. } => return,
+        };
+        self.kernel.metrics.real_heard(slot, key, self.kernel.now);
+        self.release_waiting_entries();
+    }
+
+    /// Gives a real agent the settings of a node that could read its packet, if its own would not
+    /// allow that. Otherwise the agent would count as partitioned after a key rotation.
+    fn follow_keyring(&mut self, slot: Slot, reader: Slot) {
+        let (own, theirs) = (self.config(slot), self.config(reader));
+        if self.is_running(reader)
+            && own.encryption != theirs.encryption
+            && !accept_each_other(own, theirs)
+        {
+            self.configure(slot, self.host(reader).config(), false);
+            self.update_reachability(None);
+        }
+    }
+
     /// Sends a real agent's UDP packet over the simulated network.
     pub fn send_from_real(&mut self, from: AddressId, to: AddressId, packet: &Packet<'_>) {
         let slot = self.slot_at(from);
         let me = self.host(slot).member();
+        self.follow_keyring(slot, self.slot_at(to));
         for message in packet.messages {
+            if message.kind() == MessageKind::User {
+                self.record_gossip(slot, message.user_message_id());
+            }
             if message.kind() == MessageKind::Suspect
                 && message.from() == me
                 && self.real.accusations.insert((slot, message.state_id()))
@@ -163,6 +235,7 @@ impl Pool<'_> {
             StreamMessage::State { .. } => StreamKind::State,
             StreamMessage::User { .. } => StreamKind::Message,
         };
+        self.record_synced_events(slot, message);
         self.kernel.stream_action(slot, StreamAction::Dial { token, to, kind });
         self.kernel.stream_action(slot, StreamAction::Send { token, message, len });
     }
@@ -181,6 +254,7 @@ impl Pool<'_> {
     ) {
         match (self.kernel.connections.dialled(key), reply) {
             (Some((stream, &mut Connection { to, .. })), Ok((message, len))) => {
+                self.record_synced_events(to, message);
                 self.kernel.stream_action(to, StreamAction::Reply { stream, message, len });
             }
             (Some((stream, _)), Err(why)) => self.kernel.send_leg(stream, Flight::Refused(why), 0),
@@ -205,8 +279,8 @@ impl Pool<'_> {
         let Some(c) = self.kernel.connections.get(id) else { return };
         let (dial, to) = (Dial(c.key()), c.address);
         let from = self.kernel.hosts[c.from.index()].address;
-        let request =
-            c.message.take().map(|(message, _)| RealOutput::Request { dial, from, to, message });
-        self.real.outputs.extend(request);
+        let Some((message, _)) = c.message.take() else { return };
+        self.record_synced_events(self.slot_at(to), message);
+        self.real.outputs.push_back(RealOutput::Request { dial, from, to, message });
     }
 }

@@ -180,6 +180,9 @@ impl Pool<'_> {
                 if let Some(request) = message {
                     self.release_message(request);
                 }
+                if let Some(reply) = reply {
+                    self.record_synced_events(slot, reply);
+                }
                 self.real.outputs.push_back(RealOutput::Reply { token: c.token, message: reply });
             }
             Flight::Attempt => match self.kernel.presence_at(slot, c.address) {

@@ -289,7 +289,7 @@ fn bucketed_samples_are_reported_like_individual_samples() {
             happened: 8_999,
             troubles: 1,
             curves: vec![("crash-1".into(), 8_988)],
-            absent: Vec::new(),
+            ..outcome::Unlisted::default()
         },
         ..few.clone()
     };

@@ -399,7 +399,7 @@ fn filters(value: &Value<'_>, scope: &SelectorScope<'_>) -> Option<(Filters, Res
     let what = "a map such as `{nodes: [a-03], tags: {role: \"^web$\"}}`";
     let mut filters = value.fields(&[FILTERS], what)?;
     let names = filters.read("nodes", |nodes| {
-        let (set, resolved) = scope.read_fixed(nodes)?;
+        let (set, resolved) = scope.with_listed_agents().read_fixed(nodes)?;
         if set.len() > MAX_FILTER_NAMES {
             let message = "too many node names for one query";
             return nodes.reject(message, "remove this filter to query all nodes");

@@ -271,6 +271,12 @@ impl MetricsCollector {
     /// Measures an event from the Serf node on a slot.
     pub fn on_serf_event(&mut self, slot: Slot, event: &Event, cluster: &ClusterRef<'_>) {
         let Some(serf) = &mut self.delegates.serf else { return };
+        // Only its arrival shows that a real agent sent a response.
+        if let Event::ResponseReceived { ltime, id, from, .. } = *event
+            && self.real.members.contains_key(&cluster.slot_of[from.index()])
+        {
+            serf.queries.responded((ltime, id), from, &self.reachability, cluster);
+        }
         serf.on_event(slot, event, &self.reachability, cluster);
         let has_complete = serf.spreads.has_complete();
         if let Event::Member { kind: MemberEvent::Failed, member, .. } = *event
@@ -288,6 +294,21 @@ impl MetricsCollector {
         if has_complete {
             self.record_known_spreads();
         }
+    }
+
+    /// Records that a real agent has a user event or query.
+    pub fn real_heard(&mut self, slot: Slot, key: MessageKey, now: Time) {
+        let Some(serf) = &mut self.delegates.serf else { return };
+        serf.spreads.heard(key, slot, false, now);
+        self.record_known_spreads();
+    }
+
+    /// Ends the expectations of a real agent that has left or is dead.
+    pub fn real_stopped(&mut self, slot: Slot, now: Time) {
+        let Some(serf) = &mut self.delegates.serf else { return };
+        serf.spreads.stopped(slot, now, |_| true);
+        serf.queries.stopped(slot, now);
+        self.record_known_spreads();
     }
 
     /// Starts measuring a query that a timeline event sent from a slot. `ltime` and `id` are the
@@ -313,6 +334,12 @@ impl MetricsCollector {
             })
         };
         receivers.retain(is_addressed);
+        for (agent, member) in self.real_peers(slot) {
+            let name = cluster.interner.name(cluster.member(agent));
+            if param.filters.iter().all(|filter| filter.accepts(name, &member.tags)) {
+                receivers.insert(agent);
+            }
+        }
         let spread = self.message_deadline(slot, cluster).due;
         let due = [Some(0).filter(|_| param.ack), param.answers_within()];
         let due = due.map(|handling| handling.map(|handling| spread.saturating_add(handling)));
@@ -341,8 +368,14 @@ impl MetricsCollector {
         key: MessageKey,
         cluster: &ClusterRef<'_>,
     ) {
-        let spread =
-            self.new_spread(occurrence, slot, key, self.serf_receivers(slot, cluster), cluster);
+        let mut receivers = self.serf_receivers(slot, cluster);
+        // An agent shows that it has the message by passing it on, which a recent join delays.
+        for (agent, member) in self.real_peers(slot) {
+            if cluster.now - member.since >= self.join_backlog(slot, cluster) {
+                receivers.insert(agent);
+            }
+        }
+        let spread = self.new_spread(occurrence, slot, key, receivers, cluster);
         if let Some(serf) = &mut self.delegates.serf {
             serf.spreads.begin(spread);
         }

@@ -2,7 +2,8 @@
 //! or never.
 //!
 //! Acks and responses are expected from every running node that passes the filters, including the
-//! originator. They are due once the query has had time to spread, and expire with the query.
+//! originator and real agents. They are due once the query has had time to spread, and expire with
+//! the query.
 
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{

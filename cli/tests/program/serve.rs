@@ -84,9 +84,14 @@ fn a_run_fails_if_its_agent_never_joins() {
         ("--nodes 3 --wait --wait-timeout 100ms", "no agent joined within 100ms"),
     ] {
         let output = shell.run(&format!("serve {arguments} --listen 127.0.0.1:0"));
-        let text = output.out.to_lowercase();
-        assert!(output.code == 99 && text.contains(reason), "{text}{}", output.err);
-        assert!(output.out.lines().last().is_some_and(|line| line.starts_with("FAIL: ")), "{text}");
+        let last = output.out.lines().last().unwrap_or_default();
+        assert!(
+            last.starts_with("FAIL: ") && last.contains(reason),
+            "{}{}",
+            output.out,
+            output.err
+        );
+        assert_eq!(output.code, 99);
     }
 }
 

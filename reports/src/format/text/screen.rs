@@ -136,8 +136,12 @@ impl TextPage {
         };
         let fits = |verdict: &Verdict, problems| columns(&line(verdict, problems)) <= self.width;
         let (mut details, mut last) = (Vec::new(), verdict.clone());
-        if !fits(&last, 1) {
-            let label = if report.unfinished.is_empty() { "Failed: " } else { "" };
+        // The name of a missing real agent matters more than the warnings that result from it.
+        let keeps_cause = report.runs.iter().any(|run| !run.unlisted.untested.is_empty())
+            && fits(&Verdict { warnings: Vec::new(), ..verdict.clone() }, 1);
+        if !fits(&last, 1) && !keeps_cause {
+            let has_label = report.unfinished.is_empty() || report.is_real_time();
+            let label = if has_label { "Failed: " } else { "" };
             details.extend(
                 last.cause.take().map(|why| answers::capitalized(&format!("{label}{why}"))),
             );

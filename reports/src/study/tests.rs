@@ -141,7 +141,8 @@ fn the_summary_ends_with_the_metric_that_varies_most() {
         * = best that passes. All metrics: --full. Report: --out DIR
         ○ dissemination to 99.9% varies most: 2m6s with gossip_interval 2s, against
           147ms with gossip_interval 50ms; thresholds pass with 50ms, 100ms, 200ms,
-          500ms and fail with 1s, 2s.
+          500ms and fail with 1s, 2s; worst problem: false positives at gossip_interval
+          200ms and 2 other points.
     "#]]
     .assert_eq(&one);
     expect![[r#"
@@ -180,7 +181,8 @@ fn the_summary_ends_with_the_metric_that_varies_most() {
         * = best. All metrics: --full. Report: --out DIR
         ○ dissemination to 99.9% varies most: 2m2s with loss 10%, suspicion_mult 6,
           against 106ms with loss 0%, suspicion_mult 2 (more seeds are needed to confirm
-          this).
+          this); worst problem: false positives at loss 10%, suspicion_mult 2 and 12
+          other points.
     "#]]
     .assert_eq(&two);
 }

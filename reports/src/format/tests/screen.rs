@@ -70,22 +70,25 @@ fn the_worst_cases_are_listed_and_the_rest_are_summarized() {
         &expect![[r#"
             two <zones>: 64 nodes, 90s simulated, 3 seeds
 
-                                   median     p99     max
-              First detection        6.5s    6.7s    6.8s  until one node detects a crash
-              Failure detection        9s      9s      9s  until all nodes detect a crash
-              False positives      9 in 6 node-hours (a running node was declared dead)
+            Problems           count  runs  worst
+              False positives      9   2/3  over 40s (run ended)  false_positives.episodes
                 a-18  by a-01 and a-02  at 50s, unresolved            seed 3
                 a-17  by all 63 nodes   at 22s for 84s                seed 2
                 a-20  by all 63 nodes   at 22s for 84s (3s per node)  seed 2
                 6 more, each on a single node
+
+                                   median     p99     max
+              First detection        6.5s    6.7s    6.8s  until one node detects a crash
+              Failure detection        9s      9s      9s  until all nodes detect a crash
               False-positive rate  1.5 per node-hour
               Bandwidth            1 kB/s per node
 
               ✗ false_positives.episodes  count == 0  9  a-18 in seed 3 (+8 more)
 
-            Explain a-18: wavetank explain first-crash --set loss=20% --seed 3 --about a-18
+            Explain seed 3: wavetank explain first-crash --set loss=20% --seed 3
             Report: add --out DIR for an HTML report, or --full for all metrics
-            FAIL: 1 of 1 threshold failed: false_positives.episodes
+            Failed: false_positives.episodes
+            FAIL: 1 of 1 threshold failed; problem: false positives
         "#]],
     );
 }
@@ -465,7 +468,7 @@ fn a_wide_terminal_wraps_less_and_shows_histograms() {
               False-positive rate  0 per node-hour (95% CI: at most 34% of runs have any)
               Bandwidth            1 kB/s per node
 
-            Add a threshold: wavetank run scenario.yaml --require 'false_positives.episodes: count == 0' --seeds 9
+            Add a threshold: wavetank run scenario.yaml --require 'problems: count == 0' --seeds 9
             Report: add --out DIR for an HTML report, or --full for all metrics
             DONE: no thresholds set; no problems found
         "#]],

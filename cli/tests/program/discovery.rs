@@ -53,7 +53,7 @@ fn two_lock_holders_appear_in_the_verdict_plot_story_and_view() {
     let done = shell.run("run apps.yaml --out run");
     assert_fits(&done.out);
     assert!(
-        done.out.lines().last().is_some_and(|l| l.contains("1 two-holder period")),
+        done.out.lines().last().is_some_and(|l| l.contains("problems: two holders")),
         "{}",
         done.out
     );

@@ -207,12 +207,12 @@ fn a_closed_pipe_is_not_an_error() {
 fn the_summary_fits_a_small_terminal_and_ends_with_the_verdict() {
     let shell = Shell::new();
     for (arguments, last) in [
-        ("run small.yaml", "PASS: 2 of 2 thresholds met"),
-        ("run first-crash --seeds 9 --out out", "PASS: 4 of 4 thresholds met"),
+        ("run small.yaml", "PASS: 2 of 2 thresholds met; no problems found"),
+        ("run first-crash --seeds 9 --out out", "PASS: 4 of 4 thresholds met; no problems found"),
         ("run small.yaml --set thresholds={}", "DONE: no thresholds set; no problems found"),
         (
             "run small.yaml --set thresholds.detection.first=[\"max<1ns\"]",
-            "FAIL: 1 of 3 thresholds failed: detection.first",
+            "FAIL: 1 of 3 thresholds failed: detection.first; no problems found",
         ),
     ] {
         let text = shell.run(arguments).out;
@@ -234,7 +234,7 @@ fn suggested(text: &str, subcommand: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_suggested_explanation_is_about_the_same_incident() {
+fn the_suggested_explanation_is_about_the_worst_problem() {
     let shell = Shell::new();
     // A cluster with false positives, configured from each kind of source.
     shell.write("serf.json", "{\"profile\": \"local\"}");
@@ -248,17 +248,13 @@ fn the_suggested_explanation_is_about_the_same_incident() {
         let explained = shell.run_words(&words);
         assert_eq!(explained.code, 0, "{words:?}: {}", explained.err);
         let found: serde_json::Value = serde_json::from_str(&explained.out).expect("JSON");
-        let value = |option: &str| {
-            let at = words.iter().position(|word| word == option).expect(option);
-            words[at + 1].clone()
-        };
-        let (seed, about) = (value("--seed").parse::<u64>().expect("a seed"), value("--about"));
-        let runs = report["runs"].as_array().expect("runs");
-        let run = runs.iter().find(|run| run["seed"] == seed).expect("the run");
-        let troubles = run["troubles"].as_array().expect("troubles");
-        let from = &found["explanation"]["problem"]["from_ns"];
-        let seen = troubles.iter().any(|t| t["subject"] == about.as_str() && t["from_ns"] == *from);
-        assert!(seen, "{words:?}");
+        let (found, worst) = (&found["explanation"]["problem"], &report["in_short"]["problems"][0]);
+        assert!(worst["metric"].is_string(), "{}", done.out);
+        assert_eq!(
+            [&found["metric"], &found["seed"]],
+            [&worst["metric"], &worst["seed"]],
+            "{words:?}"
+        );
     }
 }
 

@@ -46,7 +46,7 @@ fn settings_with_a_new_problem_never_get_a_check_mark() {
                     timeline: [{at: 1s, crash: node-1}, {at: 25s, for: 9s, pause: node-2}]\n";
     shell.write("gc.yaml", scenario);
     let search =
-        "tune gc.yaml --vary suspicion_mult=4,12 --goal detection.all:med --seeds 2 --quiet";
+        "tune gc.yaml --vary suspicion_mult=4,12 --goal detection.all:med --seeds 4 --quiet";
     for (options, wanted) in [
         ("", "✓ keep the current settings"),
         ("--max-regression off", "○ use suspicion_mult 4; largest trade-off: more false positives"),

@@ -50,7 +50,7 @@ const CASES: [Case; 26] = [
         "run notification-time-of-lost-alerts.yaml",
         99,
         &["99 of 100 never went out", "✗ notifications.time max < 1m never"],
-        "99 lost alerts",
+        "problem: lost alerts",
     ),
     ("run silence-minutes-late.yaml", 99, &["✗ silences.late count == 0 5 "], "FAIL"),
     ("run newcomer-without-containers.yaml", 99, &["✗ endpoints.missed count == 0 2 "], "FAIL"),
@@ -89,7 +89,7 @@ const CASES: [Case; 26] = [
         "sweep sweep-to-total-loss.yaml --vary network.loss=0%,50%,100% --seeds 6",
         0,
         &[
-            "the cluster fell apart at loss 100%",
+            "worst problem: split cluster at loss 100%",
             "partition deaths at loss 100% are not counted as false positives",
         ],
         "",
@@ -97,16 +97,16 @@ const CASES: [Case; 26] = [
     (
         "run undetected-crash.yaml",
         0,
-        &["Excused crash detections: 7 stopped"],
-        "1 undetected crash",
+        &["Excused crash detections: 7 stopped", "never went undetected"],
+        "DONE",
     ),
     ("run udp-closed-silences.yaml", 99, &["Late silences 100% "], "silences.late"),
-    ("run two-clusters.yaml", 0, &["Clusters merged 6 "], "warning: separate clusters merged"),
+    ("run two-clusters.yaml", 0, &["Clusters merged 6 "], "problem: clusters merged"),
     (
         "run single-peer-queue.yaml",
         0,
-        &["a single peer should turn clustering off"],
-        "2,194 dropped broadcasts",
+        &["Dropped broadcasts 2,194 ", "a single peer should turn clustering off"],
+        "DONE",
     ),
 ];
 

@@ -1,5 +1,7 @@
 //! The rows and tables of the [list of problems](Report::problems).
 
+use wavetank_sim_core::metrics::{self, Metric};
+
 use super::{Answer, Concern, Tone, capitalized, document::abbreviated_names, number};
 use crate::{
     document::{Block, Cell, Table},
@@ -10,12 +12,19 @@ use crate::{
 /// The maximum number of cases listed for one problem.
 pub(crate) const MAX_CASES: usize = 20;
 
+/// The health checks whose periods a symptom also counts.
+const REPEATS: [[&Metric; 2]; 2] = [
+    [&metrics::EXITS_CHECK, &metrics::AGENT_SHUTDOWNS],
+    [&metrics::QUORUM_CHECK, &metrics::RING_QUORUM_LOST],
+];
+
 /// Returns one row for each kind of problem, worst first. A row replaces the result in `others` that
 /// counts the same problem, and keeps its cases and details.
 pub(super) fn all<'a>(report: &'a Report, others: &mut Vec<Answer<'a>>) -> Vec<Answer<'a>> {
     let row = |kind: ProblemKind<'a>| {
         let is_same = |other: &Answer<'_>| other.is_about(kind.metric) && other.concern.is_some();
         let old = others.iter().position(is_same).map(|i| others.remove(i)).unwrap_or_default();
+        others.retain(|other| other.metric.is_none_or(|m| !REPEATS.contains(&[kind.metric, m])));
         let worst = kind.cases.first().map_or_else(|| kind.worst(), |case| kind.in_full(case));
         let runs = of_runs(kind.runs as usize, report.runs.len());
         let first = format!("{} in {runs}; worst: {worst}", number(kind.count));

@@ -175,8 +175,10 @@ fn came_too_late(report: &Report, metric: &'static Metric) -> bool {
         let is_only_pending = |t: &Tally| t.pending > 0 && t.missed + t.superseded == 0;
         return report.view(metric).expectations().0.iter().any(|(_, t)| is_only_pending(t));
     }
-    let mut runs = report.runs.iter().filter(|run| run.worst_value(metric) == Some(f64::INFINITY));
-    runs.all(|run| run.problems.iter().all(|problem| problem.until.is_some()))
+    let cases = report.problems().into_iter().flat_map(|kind| kind.cases);
+    let stuck: BTreeSet<u64> = cases.filter(|case| case.until.is_none()).map(|c| c.seed).collect();
+    let mut runs = report.runs.iter().filter(|run| stuck.contains(&run.seed));
+    runs.all(|run| run.worst_value(metric) != Some(f64::INFINITY))
 }
 
 /// Returns the wording for each kind of change. The last item covers all other kinds.

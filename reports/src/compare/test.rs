@@ -2,7 +2,7 @@
 //!
 //! | metric | test |
 //! |---|---|
-//! | means, rates, counts and shares | t-test over runs ([`Difference`]) |
+//! | means, rates, counts, shares and durations | t-test over runs ([`Difference`]) |
 //! | percentiles, min, max | permutation test over runs ([`PooledRuns`]) |
 //! | means with missing samples | signed-rank test over runs |
 //! | infinite percentiles | permutation test on the fraction of missing samples |
@@ -88,6 +88,9 @@ pub(super) fn test(sides: &Sides<'_>, statistic: &Statistic) -> Option<TestResul
     let (difference, direction) = (b - a, minus(b, a));
     let base = TestResult { a, b, difference, direction, p_value: 1.0, ..TestResult::default() };
     Some(match (statistic.metric.kind, statistic.aggregate) {
+        (_, Aggregate::Duration) => {
+            mean(sides, |run| run.part_of_mean(statistic.metric.name), base)
+        }
         (MetricKind::Counter, _) => counter(sides, statistic, base),
         (MetricKind::Gauge, Aggregate::Min) => extreme(sides, statistic, base, LEAST),
         (MetricKind::Gauge, Aggregate::Max) => extreme(sides, statistic, base, GREATEST),

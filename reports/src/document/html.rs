@@ -160,8 +160,8 @@ mod tests {
             outcomes[0].counters.push(Counter { metric: &metrics::KEYS_FAILED, count });
             rendered(&Report::new(ScenarioInfo::default(), outcomes, &[]))
         };
-        let trouble = "<h3>Key operations</h3><p>1 of 1 failed on at least one node.</p>";
-        assert!(page(1).contains(trouble) && !page(0).contains("<h3>Key operations</h3>"));
+        let row = "<h3>Failed key change</h3><p>1 in this run; worst: a key operation failed";
+        assert!(page(1).contains(row) && !page(0).contains("<h3>Failed key change</h3>"));
     }
 
     #[test]

@@ -89,8 +89,8 @@ impl Explanation {
             let facts = [
                 ("Reason", Some(check.reason.to_owned()).filter(|_| check.reason != cause.name)),
                 ("Nodes", nodes.filter(|nodes| !nodes.is_empty())),
-                ("Deadline", Some(time(check.deadline_ns))),
-                ("Traced symptom", check.symptom.as_deref().map(Problem::describe)),
+                ("Deadline", (check.deadline_ns > 0).then(|| time(check.deadline_ns))),
+                ("Traced through", check.symptom.as_deref().map(Problem::describe)),
             ];
             let facts = facts
                 .iter()

@@ -25,11 +25,15 @@ fn fixtures() -> Vec<Scenario> {
     all.into_iter().filter(|(name, _)| name.contains(&wanted)).map(|(_, file)| file).collect()
 }
 
-/// Explains the worst problem of a scenario. Also returns the number of effects in its first run.
+/// Explains the worst problem behind a scenario's first threshold, or else its worst problem. Also
+/// returns the number of effects in its first run.
 fn worst(scenario: &Scenario) -> Option<(Explanation, u64)> {
     let report = scenario.run_with(Options { threads: 1, ..Options::default() }).unwrap();
     let problems = explain::problems(&scenario.check().unwrap().plan, &report);
-    Some((explain::explain(&scenario.check().unwrap(), problems.first()?), report.runs[0].effects))
+    let metric = report.thresholds.first().map(|threshold| &threshold.metric);
+    let worst =
+        problems.iter().find(|p| metric.is_none_or(|metric| explain::concerns(p, metric)))?;
+    Some((explain::explain(&scenario.check().unwrap(), worst), report.runs[0].effects))
 }
 
 /// Returns the first event of the chains that is not in the trace of their run.

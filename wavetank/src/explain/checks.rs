@@ -1,8 +1,8 @@
 //! Connects the [list of problems](wavetank_reports::Report::problems) to the kinds whose causes can
 //! be traced.
 //!
-//! A health check's period has no chain of events of its own. It borrows that of a related symptom in
-//! the same period, and otherwise its reason stands for the cause.
+//! Most health checks' periods have no chain of events of their own. They borrow that of a related
+//! symptom in the same period, and otherwise their reason stands for the cause.
 
 use std::cmp::Reverse;
 
@@ -10,7 +10,11 @@ use wavetank_protocol::Nanos;
 use wavetank_reports::{answers::sentence, explanation::FailedCheck, report::ProblemKind};
 use wavetank_sim_core::metrics::{self as m, Metric};
 
-use super::{Finding, Kind, Problem, evidence::UNCLEAR, recording::node_of};
+use super::{
+    Finding, Kind, Problem, Step,
+    evidence::{Blame, UNCLEAR, Votes},
+    recording::{Recording, node_of},
+};
 
 /// The symptoms that can explain each health check, the most telling first.
 const SYMPTOMS: &[(&Metric, &[&Metric])] = &[
@@ -18,7 +22,10 @@ const SYMPTOMS: &[(&Metric, &[&Metric])] = &[
     (&m::CLIENTS_CHECK, &[&m::WRITES_OUTAGE]),
     (&m::QUORUM_CHECK, &[&m::RING_QUORUM_LOST]),
     (&m::EXITS_CHECK, &[&m::NAME_CONFLICTS, &m::CONVERGENCE]),
-    (&m::SPLIT_CHECK, &[&m::HEAL, &m::NAME_CONFLICTS, &m::PARTITION_DEATHS, &m::CONVERGENCE]),
+    (
+        &m::SPLIT_CHECK,
+        &[&m::HEAL, &m::NAME_CONFLICTS, &m::PARTITION_DEATHS, &m::FALSE_POSITIVES, &m::CONVERGENCE],
+    ),
     (&m::LOCKS_CHECK, &[&m::LOCKS_FAILOVER_TIME]),
     (&m::DNS_CHECK, &[&m::DNS_STALE_TIME, &m::DNS_MISSING_TIME]),
     (&m::ENDPOINTS_CHECK, &[&m::ENDPOINTS_LOST, &m::ENDPOINTS_MISSED, &m::ENDPOINTS_STALE]),
@@ -88,4 +95,22 @@ pub(super) fn untraced(problem: &Problem) -> Finding {
         event: None,
         sentence: sentence(meaning).trim_end_matches('.').to_owned(),
     }
+}
+
+/// Finds what happened to the first packets of the nodes whose probes needed TCP.
+pub(super) fn udp_outage(
+    run: &Recording<'_>,
+    problem: &Problem,
+    _: &mut Vec<Step>,
+) -> Option<Blame> {
+    const MAX_PACKETS: usize = 100;
+    let slots: Vec<_> = problem.observers.iter().filter_map(|name| run.slot(name)).collect();
+    let packets = run.packets(problem.from_ns..=problem.until_ns.unwrap_or(run.end));
+    let own = packets.filter(|packet| slots.contains(&packet.from) || slots.contains(&packet.to));
+    let mut votes = Votes::default();
+    for packet in own.take(MAX_PACKETS) {
+        let limit = run.config(packet.from, packet.time).probe_timeout;
+        votes.add(run.packet_fault(packet, limit, "a packet"), 1.0);
+    }
+    votes.winner()
 }

@@ -109,6 +109,14 @@ pub(super) const KINDS: &[Kind] = &[
         ..FALSE_POSITIVE
     },
     Kind {
+        metric: &metrics::UDP_CHECK,
+        name: "UDP outage",
+        thresholds: &[Topic::Udp],
+        remedies: &[],
+        explain: super::checks::udp_outage,
+        ..FALSE_POSITIVE
+    },
+    Kind {
         name: "slow partition recovery",
         find: |kind, run| splits(kind, run, false),
         routine: |_| Some(Nanos::MAX),

@@ -189,10 +189,8 @@ impl Kind {
 /// Returns what to trace in order to explain a problem, or `None` if it can only be described.
 fn traced(problem: &Problem) -> Option<&Problem> {
     let has_kind = || problem.is_symptom || Kind::all().any(|kind| kind.name == problem.kind);
-    match &problem.check {
-        Some(check) => check.symptom.as_deref(),
-        None => (!problem.is_only_counted && has_kind()).then_some(problem),
-    }
+    let symptom = problem.check.as_ref().and_then(|check| check.symptom.as_deref());
+    symptom.or_else(|| (!problem.is_only_counted && has_kind()).then_some(problem))
 }
 
 fn length(problem: &Problem) -> Nanos {
@@ -231,17 +229,18 @@ pub fn problems(plan: &Plan, report: &Report) -> Vec<Problem> {
     let symptoms = symptoms(plan, report);
     let problems = report.problems();
     let mut all: Vec<_> = problems.iter().flat_map(|kind| checks::cases(kind, &symptoms)).collect();
-    all.extend(symptoms);
+    let is_listed = |symptom: &Problem| problems.iter().any(|p| p.metric.name == symptom.metric);
+    all.extend(symptoms.into_iter().filter(|symptom| !is_listed(symptom)));
     all
 }
 
-/// Lists the symptoms in a report, worst first: those behind a failed threshold, then the others, and
-/// then routine delays. A delay that is behind a failed threshold is not routine.
+/// Lists all that can be traced in a report: first what is behind a failed threshold, then the rest,
+/// and then routine delays. A delay that is behind a failed threshold is not routine.
 fn symptoms(plan: &Plan, report: &Report) -> Vec<Problem> {
     let failed: Vec<&str> =
         report.thresholds.iter().filter(|t| !t.passed).map(|t| t.metric.as_str()).collect();
     let mut all = Vec::new();
-    for (index, kind) in Kind::all().filter(|kind| !kind.metric.is_problem()).enumerate() {
+    for (index, kind) in Kind::all().enumerate() {
         let has_failed = failed.iter().any(|metric| kind.covers(metric));
         let routine = (kind.routine)(plan);
         for run in &report.runs {

@@ -87,7 +87,6 @@ fn the_worst_cases_are_listed_and_the_rest_are_summarized() {
 
             Explain seed 3: wavetank explain first-crash --set loss=20% --seed 3
             Report: add --out DIR for an HTML report, or --full for all metrics
-            Failed: false_positives.episodes
             FAIL: 1 of 1 threshold failed; problem: false positives
         "#]],
     );
@@ -130,7 +129,7 @@ fn with_problems(wanted: &[(&str, &str)]) -> Report {
 #[test]
 fn problems_come_first_in_order_of_harm() {
     let wanted = [("problems", "count == 0"), ("problems.voters", "count == 0")];
-    check(&with_problems(&wanted), &RenderOptions::default(), &expect![[]]);
+    check(&with_problems(&wanted), &RenderOptions::default(), &expect![[r#""#]]);
 }
 
 #[test]
@@ -162,7 +161,7 @@ fn the_last_line_names_problems_and_warnings_but_not_symptoms() {
     for (run, wanted, last) in [
         (&symptom, &[][..], "DONE: no thresholds set; no problems found"),
         (&symptom, passing, "PASS: 1 of 1 threshold met; no problems found"),
-        (&problem, passing, "PASS: 1 of 1 threshold met; problem: UDP blocked"),
+        (&problem, passing, "PASS: 1 of 1 threshold met; problem: probes need TCP"),
         (
             &skipped,
             &[],
@@ -446,8 +445,10 @@ fn the_verdict_names_each_metric_once_and_counts_the_others() {
     let report =
         Report::new(scenario_info(), vec![outcome(1, Some(9 * SECOND), 0)], &thresholds(&wanted));
     let text = render(&report, Format::Text, &RenderOptions::default());
-    let said = "Failed: detection.first, detection.all, suspicions and 2 more metrics\nFAIL: 6 of 6 thresholds failed; no problems found\n";
-    assert!(text.ends_with(said), "{text}");
+    assert!(text.ends_with("\nFAIL: 6 of 6 thresholds failed; no problems found\n"), "{text}");
+    let text = render(&report, Format::Markdown, &RenderOptions::default());
+    let said = "failed: detection.first, detection.all, suspicions and 2 more metrics";
+    assert!(text.contains(said), "{text}");
 }
 
 #[test]

@@ -129,7 +129,7 @@ impl TextPage {
     }
 
     /// Formats the verdict. The last line always starts with the status, and names the worst problem
-    /// or says that there is none. The cause of a failure and the warnings go above it if necessary.
+    /// or says that there is none. Missing runs and warnings go above it if necessary.
     fn verdict_lines(&self, report: &Report, verdict: &Verdict) -> Vec<String> {
         let line = |verdict: &Verdict, problems: usize| {
             without_controls(&format!("{}: {}", verdict.status(), verdict.text_with(problems)))
@@ -140,11 +140,10 @@ impl TextPage {
         let keeps_cause = report.runs.iter().any(|run| !run.unlisted.untested.is_empty())
             && fits(&Verdict { warnings: Vec::new(), ..verdict.clone() }, 1);
         if !fits(&last, 1) && !keeps_cause {
-            let has_label = report.unfinished.is_empty() || report.is_real_time();
-            let label = if has_label { "Failed: " } else { "" };
-            details.extend(
-                last.cause.take().map(|why| answers::capitalized(&format!("{label}{why}"))),
-            );
+            // The failed thresholds already have their rows.
+            let cause = last.cause.take().filter(|_| !report.unfinished.is_empty());
+            let label = if report.is_real_time() { "Failed: " } else { "" };
+            details.extend(cause.map(|why| answers::capitalized(&format!("{label}{why}"))));
         }
         if !fits(&last, 1) && !last.warnings.is_empty() {
             details.push(format!("Warning: {}", std::mem::take(&mut last.warnings).join(", ")));

@@ -29,9 +29,10 @@ fn a_slow_wan_link_is_a_regression() {
 
 #[test]
 fn explain_lists_the_problems_of_a_run_in_the_same_order() {
-    for (name, worst) in
-        [("three-leaders", "problems.leaders"), ("udp-closed-everywhere", "problems.udp")]
-    {
+    for (name, worst, cause) in [
+        ("three-leaders", "problems.leaders", "several leaders"),
+        ("udp-closed-everywhere", "problems.udp", "Cause: closed UDP port"),
+    ] {
         let scenario = case(name).set("duration", "3m");
         let (checked, report) = (scenario.check().unwrap(), scenario.run().unwrap());
         let all = explain::problems(&checked.plan, &report);
@@ -43,6 +44,6 @@ fn explain_lists_the_problems_of_a_run_in_the_same_order() {
         assert_eq!(all[0].metric, worst);
         let text = explain::explain(&checked, &all[0]).text(200, false);
         let reason = problems[0].cases[0].reason.unwrap().text();
-        assert!(text.contains(reason) && text.contains("Deadline: "), "{text}");
+        assert!(text.contains(reason) && text.contains(cause), "{text}");
     }
 }

@@ -19,7 +19,7 @@ use super::{
 /// The symptoms that can explain each health check, the most telling first.
 const SYMPTOMS: &[(&Metric, &[&Metric])] = &[
     (&m::LEADER_CHECK, &[&m::LEADER_ELECTION_TIME, &m::WRITES_OUTAGE]),
-    (&m::CLIENTS_CHECK, &[&m::WRITES_OUTAGE]),
+    (&m::CLIENTS_CHECK, &[&m::WRITES_OUTAGE, &m::CLIENTS_DOWN]),
     (&m::QUORUM_CHECK, &[&m::RING_QUORUM_LOST]),
     (&m::EXITS_CHECK, &[&m::NAME_CONFLICTS, &m::CONVERGENCE]),
     (

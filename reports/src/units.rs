@@ -91,7 +91,6 @@ pub fn plural(n: impl fmt::Display, noun: &str) -> String {
     match noun.strip_suffix("query") {
         _ if n == "1" => format!("{n} {noun}"),
         Some(start) => format!("{n} {start}queries"),
-        None if noun.ends_with("entry") => format!("{n} {}ies", noun.trim_end_matches('y')),
         None if noun.ends_with("sh") => format!("{n} {noun}es"),
         None => format!("{n} {noun}s"),
     }

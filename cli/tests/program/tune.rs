@@ -41,12 +41,12 @@ fn the_answer_is_the_same_in_every_format() {
 #[test]
 fn settings_with_a_new_problem_never_get_a_check_mark() {
     let shell = Shell::new();
-    let scenario = "version: 1\nname: gc\nduration: 50s\n\
-                    cluster: {nodes: 6, config: {suspicion_mult: 12}}\n\
-                    timeline: [{at: 1s, crash: node-1}, {at: 25s, for: 9s, pause: node-2}]\n";
+    let scenario = "version: 1\nname: gc\nduration: 60s\n\
+                    cluster: {nodes: 6, config: {suspicion_mult: 16, retransmit_mult: 9}}\n\
+                    timeline: [{at: 1s, for: 8s, pause: node-2}, {at: 20s, crash: node-1}]\n";
     shell.write("gc.yaml", scenario);
     let search =
-        "tune gc.yaml --vary suspicion_mult=4,12 --goal detection.all:med --seeds 4 --quiet";
+        "tune gc.yaml --vary suspicion_mult=4,16 --goal detection.all:med --seeds 4 --quiet";
     for (options, wanted) in [
         ("", "✓ keep the current settings"),
         ("--max-regression off", "○ use suspicion_mult 4; largest trade-off: more false positives"),

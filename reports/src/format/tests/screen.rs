@@ -129,7 +129,10 @@ fn with_problems(wanted: &[(&str, &str)]) -> Report {
 #[test]
 fn problems_come_first_in_order_of_harm() {
     let wanted = [("problems", "count == 0"), ("problems.voters", "count == 0")];
-    check(&with_problems(&wanted), &RenderOptions::default(), &expect![[r#"
+    check(
+        &with_problems(&wanted),
+        &RenderOptions::default(),
+        &expect![[r#"
         two <zones>: 64 nodes, 90s simulated, 3 seeds
 
         Problems               count  runs  worst
@@ -152,7 +155,8 @@ fn problems_come_first_in_order_of_harm() {
         Explain seed 2: wavetank explain scenario.yaml --seed 2
         Report: add --out DIR for an HTML report, or --full for all metrics
         FAIL: 2 of 2 thresholds failed; worst problem: no working leader
-    "#]]);
+    "#]],
+    );
 }
 
 #[test]

@@ -38,6 +38,18 @@ enum Access {
     Blocked(Reason),
 }
 
+/// The servers that a datacenter's clients depend on.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) enum Route {
+    /// A client can write through any of these servers.
+    Open(Gateways),
+    /// There is no leader yet, and a client will need one of these servers.
+    Electing(Gateways),
+    /// No client can write until an operator repairs the servers.
+    #[default]
+    Lost,
+}
+
 /// The subject of a period: a client's access, or the results of the writer with an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Subject {
@@ -98,9 +110,7 @@ struct Client {
 /// The clients of one datacenter.
 #[derive(Debug, Default)]
 struct Group {
-    /// The servers that its clients can use, unless the datacenter that they write to has no leader.
-    gateways: Option<Gateways>,
-    has_own_leader: bool,
+    route: Route,
     /// The number of clients that are up, and the last one if there is none.
     up: usize,
     last: Option<Slot>,
@@ -241,11 +251,8 @@ impl Clients {
     }
 
     /// Sets the servers that a datacenter's clients can use. Returns whether anything changed.
-    pub fn route(&mut self, home: usize, gateways: Option<Gateways>, has_own_leader: bool) -> bool {
-        let group = &mut self.groups[home];
-        let is_changed = (&group.gateways, group.has_own_leader) != (&gateways, has_own_leader);
-        (group.gateways, group.has_own_leader) = (gateways, has_own_leader);
-        is_changed
+    pub fn set_route(&mut self, home: usize, route: Route) -> bool {
+        std::mem::replace(&mut self.groups[home].route, route) != self.groups[home].route
     }
 
     /// Evaluates a client's access.
@@ -257,11 +264,14 @@ impl Clients {
             Some(agent) => agent.raft().is_none() && agent.knows(address),
             None => client.known.iter().any(|server| server.address == address),
         };
-        let group = &self.groups[home];
-        let access = match group.gateways.as_ref().map(|g| g.fault(state.runtime, slot, knows)) {
-            Some(None) => Access::Open,
-            Some(Some(reason)) if group.has_own_leader => Access::Blocked(reason),
-            _ => Access::NoLeader,
+        let fault = |gateways: &Gateways| gateways.fault(state.runtime, slot, knows);
+        let access = match &self.groups[home].route {
+            Route::Open(gateways) => fault(gateways).map_or(Access::Open, Access::Blocked),
+            Route::Electing(servers) => {
+                let lasting = fault(servers).filter(|reason| reason.is_lasting());
+                lasting.map_or(Access::NoLeader, Access::Blocked)
+            }
+            Route::Lost => Access::NoLeader,
         };
         if access != client.access {
             self.change(slot, state.hosts.now(), |client| client.access = access);

@@ -11,11 +11,17 @@ use wavetank_applications::{
 };
 use wavetank_protocol::Time;
 
-use super::{Datacenter, check::Deadlines, clients::Clients, quorum::State, servers::Servers};
+use super::{
+    Datacenter,
+    check::Deadlines,
+    clients::{Clients, Route},
+    quorum::State,
+    servers::Servers,
+};
 use crate::{
     Slot,
     observe::ClusterRef,
-    outcome::Outcome,
+    outcome::{Outcome, Reason},
     plan::{self, Plan},
 };
 
@@ -96,15 +102,19 @@ impl Health {
         let stale = std::mem::replace(&mut self.stale, Stale::Nothing);
         let gateways = self.servers.update(state, &self.datacenters);
         for (home, datacenter) in self.datacenters.iter().enumerate() {
-            let target = consul::Datacenter::named(&self.datacenters[datacenter.target].name);
-            let own = gateways[datacenter.target].as_ref().map(|gateways| {
-                if datacenter.target == home {
-                    return gateways.clone();
+            let (target, running) = (datacenter.target, datacenter.running(state));
+            let is_lost = |home| self.servers.failure(home).is_some_and(Reason::is_lasting);
+            let route = match &gateways[target] {
+                Some(own) if target == home => Route::Open(own.clone()),
+                // Forwarding needs no local leader, but it does need a local server.
+                Some(remote) if running.iter().any(|s| state.runtime.active(s.slot).is_some()) => {
+                    let name = consul::Datacenter::named(&self.datacenters[target].name);
+                    Route::Open(state.relays(&running, name, remote))
                 }
-                state.relays(&datacenter.running(state), target, gateways)
-            });
-            let is_rerouted = self.clients.route(home, own, gateways[home].is_some());
-            if is_rerouted || stale == Stale::Everything {
+                _ if is_lost(home) || is_lost(target) => Route::Lost,
+                _ => Route::Electing(state.candidates(&running)),
+            };
+            if self.clients.set_route(home, route) || stale == Stale::Everything {
                 datacenter.clients.iter().for_each(|slot| self.clients.update(state, home, slot));
             }
         }

@@ -55,6 +55,12 @@ impl<'a> State<'a> {
         }
     }
 
+    /// Returns why none of the other running servers can call a server.
+    pub fn isolation(self, servers: &[Server<'a>], slot: Slot) -> Option<Reason> {
+        let others = servers.iter().filter(|other| other.slot != slot);
+        others.map(|other| path_fault(self.runtime, other.slot, slot)).reduce(Option::and)?
+    }
+
     /// Returns why a leader cannot replicate to a voter, which may be the leader itself.
     pub fn replication_fault(self, leader: Server<'a>, voter: raft::Server) -> Option<Reason> {
         let term = leader.raft.storage().term;
@@ -126,6 +132,12 @@ impl<'a> State<'a> {
             leaders.iter().any(|leader| leader.slot == server.slot || forwards(*server, *leader))
         };
         let servers = self.serving(servers).filter(serves).map(|s| self.endpoint(s)).collect();
+        Gateways { servers, otherwise: Reason::NoKnownServer }
+    }
+
+    /// Returns the servers that could be gateways once there is a leader.
+    pub fn candidates(self, servers: &[Server<'a>]) -> Gateways {
+        let servers = servers.iter().map(|server| self.endpoint(*server)).collect();
         Gateways { servers, otherwise: Reason::NoKnownServer }
     }
 

@@ -140,7 +140,7 @@ impl Servers {
                 self.voters.set(removed.id, None, now);
             }
         }
-        self.update_voters(state, home, leader);
+        self.update_voters(state, home, &running, leader);
 
         let cluster = &mut self.datacenters[home];
         cluster.tolerance = leaders.iter().filter_map(|l| state.tolerance(*l)).min().unwrap_or(0);
@@ -170,12 +170,20 @@ impl Servers {
         leader.map(|_| state.gateways(&running, &leaders))
     }
 
-    /// Checks each voter. Without a working leader, only the voter's own process can be checked.
-    fn update_voters<'a>(&mut self, state: State<'a>, home: usize, leader: Option<Server<'a>>) {
+    /// Checks each voter. Without a working leader, a voter fails only for a fault of its own.
+    fn update_voters<'a>(
+        &mut self,
+        state: State<'a>,
+        home: usize,
+        running: &[Server<'a>],
+        leader: Option<Server<'a>>,
+    ) {
         let (now, configuration) = (state.hosts.now(), &self.datacenters[home].configuration);
         let fault = |voter| match leader {
             Some(leader) => state.replication_fault(leader, voter),
-            None => state.process_fault(voter.id),
+            None => state
+                .process_fault(voter.id)
+                .or_else(|| state.isolation(running, Agents::slot_of(voter.id))),
         };
         let faults: Vec<_> = configuration.voters().map(|voter| (voter.id, fault(voter))).collect();
         let dead = faults.iter().filter(|(_, fault)| *fault == Some(Reason::DeadVoter)).count();

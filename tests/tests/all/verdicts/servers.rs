@@ -103,6 +103,15 @@ fn a_fatal_fault_counts_a_second_before_the_end() {
 }
 
 #[test]
+fn an_election_at_the_end_does_not_hide_blocked_nodes() {
+    let blocks =
+        ["at: 1s, block: {nodes: leader, port: rpc}", "at: 1s, block: {nodes: node-5, port: rpc}"];
+    let run = run(&consul("writers: 0"), "2s", &blocks);
+    assert_eq!(problems(&run), [(CLIENTS, Reason::BlockedRpc), (VOTERS, Reason::BlockedRpc)]);
+    assert_eq!([count(&run, CLIENTS), count(&run, VOTERS)], [1, 1]);
+}
+
+#[test]
 fn faults_that_the_servers_repair_are_not_problems() {
     let roll = "rolling-restart: {nodes: servers, down: 2s, wait: healthy}";
     for fault in ["crash: {nodes: leader, kind: host}", "for: 20s, pause: leader", roll] {

@@ -174,7 +174,7 @@ impl Simulation<'_> {
     /// Ends the WAN pool and the programs, and adds their results to the LAN pool's.
     pub(super) fn finish_programs(&mut self) {
         self.with_programs(|programs, _| programs.note_end());
-        let wan = self.wan.take().map(|wan| wan.into_outcome());
+        let wan = self.wan.take().map(|wan| Programs::wan_outcome(self.plan, wan.into_outcome()));
         if let Some(wan) = &wan {
             let is_split = |p: &Problem| p.metric == SPLIT_CHECK.name && p.until.is_none();
             self.lan.kernel.metrics.is_incomplete |= wan.problems.iter().any(is_split);

@@ -2,10 +2,13 @@
 
 use super::Agents;
 use crate::{
-    metrics,
+    metrics::{self, Metric},
     outcome::{Counter, Gauge, Outcome, Problem, Sample},
     plan::{Cluster, Group, Plan},
 };
+
+/// The health checks that cover the WAN pool.
+static CHECKS: [&Metric; 3] = [&metrics::SPLIT_CHECK, &metrics::MEMBERS_CHECK, &metrics::UDP_CHECK];
 
 impl Agents {
     /// Returns the plan of the WAN pool, if there is one. It has the same slots and network, but
@@ -32,6 +35,16 @@ impl Agents {
         };
         Some(Plan { cluster, ..plan.clone() })
     }
+
+    /// Returns the outcome of the WAN pool, without its problems if there is only one datacenter.
+    /// Nothing depends on such a pool.
+    pub fn wan_outcome(plan: &Plan, mut wan: Outcome) -> Outcome {
+        if plan.cluster.datacenters.len() < 2 {
+            wan.problems.clear();
+            wan.counters.retain(|counter| !CHECKS.contains(&counter.metric));
+        }
+        wan
+    }
 }
 
 /// Adds the WAN pool's problems to a run's outcome, and its main metrics under their own names.
@@ -44,9 +57,7 @@ pub(super) fn add_metrics(wan: &Outcome, outcome: &mut Outcome) {
     outcome
         .counters
         .extend(deaths.map(|c| Counter { metric: &metrics::WAN_FALSE_POSITIVES, ..*c }));
-    for check in [&metrics::SPLIT_CHECK, &metrics::MEMBERS_CHECK, &metrics::UDP_CHECK] {
-        wan.counters.iter().filter(|c| c.metric == check).for_each(|c| outcome.add_count(*c));
-    }
+    wan.counters.iter().filter(|c| CHECKS.contains(&c.metric)).for_each(|c| outcome.add_count(*c));
     // A member's name in the WAN pool already includes its datacenter.
     outcome.problems.extend(wan.problems.iter().cloned().map(|problem| {
         let is_member = problem.metric == metrics::MEMBERS_CHECK.name;

@@ -19,6 +19,12 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: make fuzz
+  verdicts:
+    name: Verdicts of fresh random scenarios
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v6
+      - run: make verdicts SEED="$GITHUB_RUN_ID"
   properties:
     name: Property tests with fresh seeds
     runs-on: ubuntu-latest

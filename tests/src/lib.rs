@@ -1,5 +1,5 @@
-//! Test tools that span several crates: comparisons with real clusters, invariant checkers, fuzzers
-//! and an independent recount of all metrics.
+//! Test tools that span several crates: comparisons with real clusters, invariant checkers, fuzzers,
+//! an independent recount of metrics and a campaign that checks verdicts.
 
 pub mod calibration;
 pub mod checkers;
@@ -14,3 +14,4 @@ pub mod real_memberlist;
 pub mod real_programs;
 pub mod real_serf;
 pub mod recount;
+pub mod verdicts;

@@ -29,7 +29,8 @@ use super::{
 /// Returns the metrics that the recount covers, given the counters that it has computed.
 ///
 /// It covers all trends and gauges except those of servers and real agents, the stages of
-/// `dns.stale_time`, and `dns.query_time`, because traces omit routine DNS queries.
+/// `dns.stale_time`, and `dns.query_time`, because traces omit routine DNS queries. It does not
+/// compute the counters of health checks, which [`crate::verdicts`] tests.
 pub fn covered(counters: &BTreeSet<&str>) -> Vec<&'static str> {
     let is_covered = |metric: &&&Metric| match (metric.kind, metric.component) {
         (MetricKind::Counter, _) => counters.contains(metric.name),

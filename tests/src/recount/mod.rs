@@ -1,4 +1,4 @@
-//! Recomputes all metrics of a run from its trace.
+//! Recomputes metrics of a run from its trace. [`campaign::covered`] says which ones.
 //!
 //! This code follows `docs/metrics.md` and `docs/trace.md` and shares no code with the simulator's
 //! metrics, so the two agree only if both match the documentation. It is intended for small

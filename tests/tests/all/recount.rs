@@ -1,4 +1,4 @@
-//! Recomputes every metric of random scenarios from the trace alone. `make recount` runs 2,000
+//! Recomputes the metrics of random scenarios from the trace alone. `make recount` runs 2,000
 //! scenarios.
 
 use std::collections::{BTreeMap, BTreeSet};

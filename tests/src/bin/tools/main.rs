@@ -10,6 +10,7 @@ mod real_memberlist;
 mod real_serf;
 mod recount;
 mod tuning;
+mod verdicts;
 
 use std::{
     env,
@@ -19,7 +20,7 @@ use std::{
 /// A tool's name and entry point.
 type Tool = (&'static str, fn() -> ExitCode);
 
-const TOOLS: [Tool; 10] = [
+const TOOLS: [Tool; 11] = [
     ("calibration", || calibration::main().report()),
     ("fidelity", fidelity::main),
     ("fuzz-scenarios", fuzz_scenarios::main),
@@ -30,6 +31,7 @@ const TOOLS: [Tool; 10] = [
     ("real-serf", real_serf::main),
     ("recount", recount::main),
     ("tuning", || tuning::main().report()),
+    ("verdicts", verdicts::main),
 ];
 
 fn main() -> ExitCode {

@@ -1,4 +1,4 @@
-//! `make recount`: recomputes every metric of random scenarios from their traces.
+//! `make recount`: recomputes metrics of random scenarios from their traces.
 
 use std::process::ExitCode;
 

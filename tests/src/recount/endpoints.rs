@@ -52,13 +52,14 @@ impl Endpoints {
             "spreads" => {
                 let members = world.running().filter(|(other, node)| {
                     *other != slot
+                        && !node.called_leave
                         && world.is_same_cluster(slot, other)
                         && node.networks.contains(&line.number("network"))
                 });
                 let members = members.map(|(other, _)| other.clone()).collect();
                 self.new.begin(world, (number, &NEW), (line.text("event"), slot), members);
             }
-            "network joined" => {
+            "network joined" if !world.node(slot).called_leave => {
                 for (&key, container) in
                     all.iter().filter(|(_, c)| c.network == number && c.is_there)
                 {

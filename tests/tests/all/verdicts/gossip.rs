@@ -59,6 +59,19 @@ fn a_leaving_node_is_not_expected_to_learn_of_another_leave() {
 }
 
 #[test]
+fn a_leaving_node_is_not_expected_to_learn_of_a_container() {
+    let timeline = [
+        "at: 1s, start-container: {nodes: node-0, network: web}",
+        "at: 2s, leave: {nodes: node-1, stop_after: 20s}",
+        "at: 10s, start-container: node-0",
+        "at: 10s, join-network: {nodes: node-1, network: web}",
+    ];
+    let plan = plan_of("preset: docker-networkdb, nodes: 3", "", "30s", &timeline);
+    let endpoints = Simulation::run(&plan, 1).expectations[metrics::family::ENDPOINTS.name];
+    assert_eq!((endpoints.expected, endpoints.met), (1, 1));
+}
+
+#[test]
 fn a_closed_udp_port_is_a_problem_but_packet_loss_is_not() {
     let outcome = case!("udp-closed-everywhere", 1);
     let found: Vec<_> = outcome.problems.iter().map(|p| (&*p.subject, p.reason, p.count)).collect();

@@ -301,7 +301,7 @@ impl MetricsCollector {
     ) {
         let Some(app) = &self.delegates.app else { return };
         let key = EntryKey(EntryKind::Endpoint, endpoint);
-        let mut recipients = self.levels.processes.running().clone();
+        let mut recipients = self.levels.processes.active().clone();
         let cluster_of = |slot| self.reachability.cluster_of(slot);
         recipients.retain(|other| {
             let is_attached = app.endpoints.is_member(other, network);
@@ -325,14 +325,15 @@ impl MetricsCollector {
     }
 
     /// Expects a slot that has just joined a network to learn of the containers that are already
-    /// running there.
+    /// running there, unless it is leaving.
     pub(super) fn expect_existing_endpoints(
         &mut self,
         slot: Slot,
         network: u16,
         cluster: &ClusterRef<'_>,
     ) {
-        let Some(app) = &self.delegates.app else { return };
+        let is_active = self.levels.processes.is_active(slot);
+        let Some(app) = self.delegates.app.as_ref().filter(|_| is_active) else { return };
         let existing = app.endpoints.all.iter().filter(|(_, e)| {
             let is_advertised = e.is_running && e.listed_by.contains(e.slot);
             let is_own = self.reachability.cluster_of(e.slot) == self.reachability.cluster_of(slot);

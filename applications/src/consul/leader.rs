@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// `ReconcileInterval`.
-pub(super) const RECONCILE_INTERVAL: Nanos = MINUTE;
+pub const RECONCILE_INTERVAL: Nanos = MINUTE;
 /// `ServerHealthInterval`.
 const HEALTH_INTERVAL: Nanos = 2 * SECOND;
 /// `max_trailing_logs`.

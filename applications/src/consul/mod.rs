@@ -34,6 +34,7 @@ pub use application::{Application, LockState, Loss};
 pub use catalog::{Catalog, Command, Effect, EndReason, Listing, Node, Session};
 pub use config::{Cleanup, Config, Product, Version};
 pub use definitions::{Check, Definitions, Health, Lock, LockId, Service, ServiceId, ServiceState};
+pub use leader::RECONCILE_INTERVAL;
 pub use local::REAP_INTERVAL;
 pub use rpc::{KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT};
 pub use wan::FLOOD_INTERVAL;

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_applications::{
-    consul::{Agent, Command, ServiceId},
+    consul::{Agent, Command, RECONCILE_INTERVAL, ServiceId},
     raft::{Data, Index},
 };
 use wavetank_protocol::{Nanos, Time, member::MemberId};
@@ -47,6 +47,8 @@ struct Instance {
     blocked_at: Option<Time>,
     /// When a sync of its agent last failed.
     sync_failed_at: Option<Time>,
+    /// When its agent last registered it while leaving, after the leader had removed it.
+    relisted_at: Option<Time>,
 }
 
 /// The state of the check.
@@ -72,7 +74,9 @@ impl Instance {
         // A retry repairs nothing until the leader can commit again.
         let agent = runtime.program(self.slot).filter(|_| datacenter.outage.is_none());
         let retry = agent.and_then(|agent| allow(self.sync_failed_at, agent.longest_sync_wait()));
-        [0, failover.unwrap_or(0) + retry.unwrap_or(0)].map(|extra| usual + gossip + SLACK + extra)
+        let reconcile = allow(self.relisted_at, RECONCILE_INTERVAL);
+        let repairs: Nanos = [failover, retry, reconcile].into_iter().flatten().sum();
+        [0, repairs].map(|extra| usual + gossip + SLACK + extra)
     }
 }
 
@@ -196,7 +200,10 @@ impl DnsCheck {
             let is_wrong = instance.is_listed == Some(!is_healthy);
             [is_wrong && !is_healthy, is_wrong && is_healthy]
         } else {
-            instance.is_listed = Some(is_listed);
+            let is_down = truth.node(slot).agent == AgentState::Down;
+            if instance.is_listed.replace(is_listed) != Some(true) && is_listed && is_down {
+                instance.relisted_at = Some(now);
+            }
             [!stale.is_empty(), !missing.is_empty()]
         };
 

@@ -182,3 +182,10 @@ fn a_lock_without_contenders_needs_no_holder() {
     let run = run("", JOB, "90s", &["at: 5s, crash: {nodes: {group: c}}"]);
     assert_eq!((count(&run, "problems.locks"), count(&run, "locks.missed")), (0, 0));
 }
+
+#[test]
+fn a_leaving_agent_that_registers_again_is_left_to_the_reconcile() {
+    let run = run("", WEB, "125s", &["at: 60s, leave: {nodes: c-2, stop_after: 30s}"]);
+    assert_within(longest(&run, "dns.stale_time"), 35.0, 60.0);
+    assert_eq!(problems(&run, "problems.dns"), []);
+}

@@ -107,7 +107,9 @@ impl Case {
     fn add_fatal(&mut self, fault: &'static Fatal, victims: &[String], at: u32, ends: bool) {
         let length = if ends { format!(" for: {LONG_OUTAGE}ms,") } else { String::new() };
         for event in fault.events {
-            self.events.push(format!("at: {at}ms,{length} {}", self.fill_in(event, victims)));
+            let time = format!("at: {at}ms,{length} ");
+            let time = if event.starts_with("after") { "" } else { &time };
+            self.events.push(format!("{time}{}", self.fill_in(event, victims)));
         }
         let applies = |threshold: &&Threshold| {
             at + threshold.after <= self.cluster.duration

@@ -75,7 +75,7 @@ pub struct Fatal {
     pub products: &'static [Product],
     /// What it is attached to.
     pub kind: Kind,
-    /// Simultaneous events.
+    /// The events. Those that do not start with `after` are simultaneous.
     pub events: &'static [&'static str],
     /// The matching thresholds. The first is on a problem's counter.
     pub thresholds: &'static [Threshold],
@@ -125,8 +125,9 @@ pub const FATAL: &[Fatal] = &[
         products: &[Memberlist, Serf],
         kind: Kind::Action,
         events: &[
-            "set-config: {nodes: all, config: {probe_interval: 0s}, by: live}",
-            "crash: {nodes: VICTIM}",
+            "id: stop, set-config: {nodes: all, config: {probe_interval: 0s}, by: live}",
+            // A probe that is already scheduled could still detect the crash.
+            "after: {event: stop, known: none, delay: 20s}, crash: {nodes: VICTIM}",
         ],
         thresholds: &[zero("problems.members", LONG_OUTAGE), CONVERGENCE],
     },

@@ -122,6 +122,8 @@ fn violations(case: &Case) -> Checked {
             let before = Run::of(&Case { harmless: Vec::new(), ..case.clone() });
             let lasting = before.outcome.problems.iter();
             let lasting = lasting.filter(|p| p.until.is_none() && p.reason.is_lasting());
+            // The workload's containers end when their node is restarted or replaced.
+            let lasting = lasting.filter(|problem| problem.metric != "problems.endpoints");
             let mut alarms: Vec<&str> = matching.filter(|m| before.alarms.contains(*m)).collect();
             alarms.extend(lasting.map(|problem| problem.metric.as_str()));
             checked.is_exercised = !alarms.is_empty();

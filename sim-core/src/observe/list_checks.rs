@@ -239,20 +239,26 @@ impl ListChecks {
         let is_due = |since: Time| is_final || at - since >= self.split_deadline;
         let overdue = missing.iter().filter(|(_, since)| is_due(**since)).map(|(home, _)| *home);
         let open = self.splits.iter().filter(|(_, period)| period.is_open()).map(|(home, _)| home);
-        let partitioned = 0..if is_final && reach.has_partitions() { reach.clusters() } else { 0 };
+        let partitioned = 0..if reach.has_partitions() { reach.clusters() } else { 0 };
         let (mut healed, mut next) = (Vec::new(), NEVER);
         for home in overdue.chain(open).chain(partitioned).collect::<BTreeSet<u16>>() {
-            let is_open = self.splits.open(home).is_some();
+            let began = self.splits.open(home).map(|period| period.from);
             let Some((reason, nodes)) = self.find_split(truth, home, at) else {
                 self.splits.set(home, None, at);
-                healed.extend(is_open.then_some(home));
+                healed
+                    .extend(began.filter(|began| at - *began > self.split_deadline).map(|_| home));
                 continue;
             };
+            // Every change of the network has an audit, so a partition is found when it starts.
+            let is_partition =
+                matches!(reason, Reason::Partition | Reason::KeysDiffer | Reason::LabelsDiffer);
             let own = nodes.iter().filter_map(|slot| self.since(cluster.member(*slot))).min();
-            let since = own.or(missing.get(&home).copied()).unwrap_or(reach.changed_at()).min(at);
-            let failure = Failure { reason, deadline: self.split_deadline, nodes: &nodes };
-            if is_open || is_final || at - since >= self.split_deadline {
-                self.splits.set(home, Some(failure), if is_open { at } else { since });
+            let since = own.or(missing.get(&home).copied()).unwrap_or(at);
+            let failure = Some(Failure { reason, deadline: self.split_deadline, nodes: &nodes });
+            if began.is_some() || is_partition {
+                self.splits.set(home, failure, at);
+            } else if is_final || at - since >= self.split_deadline {
+                self.splits.set(home, failure, since);
             }
             if self.splits.open(home).is_some() {
                 next = next.min(at + self.split_deadline);
@@ -263,7 +269,7 @@ impl ListChecks {
             let Some(error) = self.error(member, convergence) else { continue };
             let (home, mut since) =
                 (convergence.cluster_of(member), self.since(member).unwrap_or(at));
-            // A split explains why a member is missing or outdated, until the split ends.
+            // An overdue split explains why a member is missing or outdated, until the split ends.
             let is_split = matches!(error, ListError::Missing | ListError::Stale);
             if is_split && healed.contains(&home) && self.members.open(member).is_none() {
                 since = at;

@@ -267,11 +267,6 @@ impl Reachability {
         self.clusters.iter().max().map_or(1, |last| last + 1)
     }
 
-    /// Returns when the partitions last changed.
-    pub fn changed_at(&self) -> Time {
-        self.current().from
-    }
-
     /// Returns the slots that are partitioned from all of these `holders`, or `None` if there are no
     /// partitions.
     pub fn isolation(&self, holders: impl Iterator<Item = Slot>) -> Option<Box<Isolation>> {

@@ -91,6 +91,7 @@ fn a_split_wan_pool_is_a_problem_and_prevents_convergence() {
     let outcome = case!("wan-split-unseen", 1);
     let split = "split: WAN pool, partition, west-0.dc2 west-1.dc2 west-2.dc2 (open)";
     assert_eq!(problems(&outcome), [split]);
+    assert_eq!(outcome.problems[0].from, 10_000_000_000);
     assert_eq!(samples(&outcome, &metrics::CONVERGENCE), [None]);
 }
 
@@ -124,7 +125,10 @@ fn a_straggler_is_a_problem_only_without_push_pull_sync() {
     let timeline = ["at: 10s, for: 2s, block: node-3", "at: 10s, update: node-0"];
     check("nodes: 4", "4m", &timeline, &[]);
     let stale = ["members: node-0, outdated metadata, node-3 (open)"];
-    check("nodes: 4, config: {push_pull_interval: 0s}", "4m", &timeline, &stale);
+    let cluster = "nodes: 4, config: {push_pull_interval: 0s}";
+    check(cluster, "4m", &timeline, &stale);
+    let blips = "at: 30s, every: 30s, for: 600ms, partition: node-1";
+    check(cluster, "230s", &[timeline[0], timeline[1], blips], &stale);
 }
 
 #[test]

@@ -298,7 +298,7 @@ reasons! {
     PausedLeader false "paused leader"
     NotBootstrapped false "not bootstrapped"
     TooFewServers true "too few servers"
-    SeparateClusters true "separate Raft clusters"
+    SeparateClusters true "several leaders"
     FrozenDisk true "frozen disk"
     SlowDisk true "slow disk"
     BlockedRpc true "blocked RPC"

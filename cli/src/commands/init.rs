@@ -67,6 +67,12 @@ pub fn created(path: &Path) -> String {
 fn starter(name: &str, preset: &str, nodes: u32) -> String {
     let bound = detection_bound(preset, nodes);
     let duration = bound + 20;
+    let forget = if preset == "dskit" {
+        "  # The instance stays in the ring until an operator forgets it.\n  \
+         - at: 20s\n    forget: {pick: 1}\n"
+    } else {
+        ""
+    };
     format!(
         r#"# A Wavetank scenario. Run it with `wavetank run FILE`.
 version: 1
@@ -88,7 +94,7 @@ timeline:
   # Crash one random node.
   - at: 10s
     crash: {{nodes: {{pick: 1}}}}
-
+{forget}
 # `wavetank run` exits with code 99 if a threshold fails.
 # Run `wavetank metrics` to list the available metrics.
 thresholds:

@@ -212,7 +212,7 @@ fn the_summary_fits_a_small_terminal_and_ends_with_the_verdict() {
         ("run small.yaml --set thresholds={}", "DONE: no thresholds set; no problems found"),
         (
             "run small.yaml --set thresholds.detection.first=[\"max<1ns\"]",
-            "FAIL: 1 of 3 thresholds failed: detection.first; no problems found",
+            "FAIL: 1 of 3 thresholds failed: detection.first",
         ),
     ] {
         let text = shell.run(arguments).out;

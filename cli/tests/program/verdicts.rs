@@ -89,7 +89,7 @@ const CASES: [Case; 26] = [
         "sweep sweep-to-total-loss.yaml --vary network.loss=0%,50%,100% --seeds 6",
         0,
         &[
-            "worst problem: split cluster at loss 100%",
+            "worst problem: cluster split at loss 100%",
             "partition deaths at loss 100% are not counted as false positives",
         ],
         "",

@@ -18,6 +18,16 @@ const REPEATS: [[&Metric; 2]; 2] = [
     [&metrics::QUORUM_CHECK, &metrics::RING_QUORUM_LOST],
 ];
 
+/// The health checks whose nodes are those with the wrong view, and not those with the fault.
+const OF_VIEWS: [&Metric; 6] = [
+    &metrics::MEMBERS_CHECK,
+    &metrics::DNS_CHECK,
+    &metrics::QUORUM_CHECK,
+    &metrics::RING_CHECK,
+    &metrics::SILENCES_CHECK,
+    &metrics::ENDPOINTS_CHECK,
+];
+
 /// Returns one row for each kind of problem, worst first. A row replaces the result in `others` that
 /// counts the same problem, and keeps its cases and details.
 pub(super) fn all<'a>(report: &'a Report, others: &mut Vec<Answer<'a>>) -> Vec<Answer<'a>> {
@@ -51,7 +61,7 @@ pub(super) fn of_runs(some: usize, all: usize) -> String {
 }
 
 impl ProblemKind<'_> {
-    /// Returns the label of the row, such as `No working leader`.
+    /// Returns the label of the row, such as `Leader outage`.
     pub fn label(&self) -> &'static str {
         self.metric.wording().label
     }
@@ -91,7 +101,8 @@ impl ProblemKind<'_> {
         text += case.reason.map_or(self.metric.wording().meaning, |reason| reason.text());
         // The nodes of an incident are only its observers.
         if case.reason.is_some() && case.count > 0 && case.nodes != [subject] {
-            text += &format!(" ({})", abbreviated_names(case.nodes, case.count));
+            let role = if OF_VIEWS.contains(&self.metric) { "seen by " } else { "" };
+            text += &format!(" ({role}{})", abbreviated_names(case.nodes, case.count));
         }
         format!("{text} at {}", time(case.from))
     }

@@ -62,7 +62,7 @@ pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
     let text = format!("{elections} won in {}", plural(terms, "term"));
     answers.push(Answer::new("Elections", Some(&metrics::LEADER_ELECTIONS), text));
     let [mean, min] = [tolerance.mean, tolerance.min].map(|level| brief(level, Unit::Count));
-    let text = format!("{mean} servers on average, minimum {min}");
+    let text = format!("{} on average, minimum {min}", plural(mean, "server"));
     answers.push(Answer::new("Failure tolerance", Some(&metrics::RAFT_FAILURE_TOLERANCE), text));
     if report.has(&metrics::WAN_DETECTION) {
         answers.push(

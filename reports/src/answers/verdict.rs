@@ -1,5 +1,7 @@
 //! The overall verdict: the last line of the terminal summary and the first line of other formats.
 
+use wavetank_sim_core::metrics::ALL_PROBLEMS;
+
 use super::{Answer, Concern, Tone, capitalized};
 use crate::{
     report::{NO_DATA, Report, ThresholdVerdict},
@@ -37,13 +39,15 @@ impl Verdict {
             (Tone::Bad, "incomplete results".to_owned(), Some(report.unfinished.join("; ")))
         } else if !failed.is_empty() {
             let outcome = format!("{} of {thresholds} failed", failed.len());
+            // The verdict names the problems anyway.
+            failed.retain(|t| t.metric != ALL_PROBLEMS.name || report.problems().is_empty());
             failed.dedup_by_key(|t| &t.metric);
             let more = failed.split_off(failed.len().min(MAX_NAMED)).len();
             let mut names = failed.iter().map(|t| failed_name(t)).collect::<Vec<_>>().join(", ");
             if more > 0 {
                 names += &format!(" and {}", plural(more, "more metric"));
             }
-            (Tone::Bad, outcome, Some(names))
+            (Tone::Bad, outcome, Some(names).filter(|names| !names.is_empty()))
         } else if all == 0 {
             (Tone::Plain, "no thresholds set".to_owned(), None)
         } else {
@@ -66,7 +70,10 @@ impl Verdict {
     pub(crate) fn text_with(&self, most: usize) -> String {
         let mut text = self.outcome.clone();
         text.extend(self.cause.as_ref().map(|cause| format!(": {cause}")));
-        text += &format!("; {}", name_problems(&self.problems, most));
+        // "No problems found" would contradict a failure.
+        if self.tone != Tone::Bad || !self.problems.is_empty() {
+            text += &format!("; {}", name_problems(&self.problems, most));
+        }
         if !self.warnings.is_empty() {
             text += &format!("; warning: {}", self.warnings.join(", "));
         }

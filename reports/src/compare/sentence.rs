@@ -84,7 +84,7 @@ pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     });
     let mut better: Vec<_> =
         rows.iter().copied().rev().filter(|row| row.is_improvement()).collect();
-    better.sort_by_key(|row| row.is_undecided);
+    better.sort_by_key(|row| (row.is_undecided, row.problem_rank().unwrap_or(usize::MAX)));
     let list = |rows: &[&StatisticComparison], noun: &str| {
         let first = rows.first()?.clause();
         Some(match rows.len() - 1 {

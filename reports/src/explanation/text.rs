@@ -72,7 +72,11 @@ pub fn list(problems: &[Problem], width: usize, color: bool) -> String {
         }
     }
     if omitted > 0 {
-        page.paragraph(2, style::FAINT, &format!("{omitted} more. `--format json` lists all."));
+        page.paragraph(
+            2,
+            style::FAINT,
+            &format!("{omitted} more. Use `--format json` for the full list."),
+        );
     }
     page.out
 }

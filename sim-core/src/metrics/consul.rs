@@ -13,10 +13,10 @@ metrics! {
         "write latency" "time that a client's successful write takes" }
     LEADER_ELECTION_TIME "leader.election_time" {
         Trend Nanoseconds Leadership Lower [Median] [] None
-        Symptom(Unlisted "Election time" "failed election" "never elected a leader")
+        Symptom(Unlisted "Election time" "failed election" "still had no working leader")
         "election time" "time from losing a leader until a leader can commit again" }
     LEADER_DOWNTIME "leader.downtime" { Trend Nanoseconds Leadership Lower [Median] [] None
-        Symptom(Unlisted "Time without leader" "leaderless run" "ended without a leader")
+        Symptom(Unlisted "Time without leader" "leaderless run" "lasted until the end")
         "leaderless time" "total time in a run without a working leader, in the worst datacenter" }
     CLIENTS_DETECTION "clients.detection" { Trend Nanoseconds ClientDetection Lower [Median] [] None
         Symptom(Unlisted "Client detection" "undetected client" "never marked down")

@@ -278,6 +278,14 @@ mod tests {
     use crate::threshold::Threshold;
 
     #[test]
+    fn a_check_has_one_name() {
+        for check in CHECKS.iter().filter(|metric| **metric != &ALL_PROBLEMS) {
+            let (label, noun) = (check.wording().label, check.wording().noun);
+            assert!(label.eq_ignore_ascii_case(noun) && check.noun.starts_with(noun), "{check:?}");
+        }
+    }
+
+    #[test]
     fn declarations_are_consistent() {
         for &declared in METRICS.iter() {
             assert_eq!(metric(declared.name), Some(declared), "the name is not unique");

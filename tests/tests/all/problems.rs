@@ -208,7 +208,7 @@ fn a_problem_that_is_new_or_more_frequent_or_longer_is_a_regression() {
             found.summary
         );
         assert_eq!(worse_problems(a, &b).len(), usize::from(wanted.is_some()), "{}", found.summary);
-        assert!(sweep([a, &b]).contains("worst problem: no working leader at k b"));
+        assert!(sweep([a, &b]).contains("worst problem: leader outage at k b"));
     }
 }
 

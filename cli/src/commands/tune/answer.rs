@@ -13,6 +13,7 @@ use wavetank::{
             Plot,
             front::{self, Candidate, Role},
         },
+        report::ProblemKind,
         scorecard::{self, Change, LARGE},
         stages::Stages,
         terminal::{TextPage, Tone, style},
@@ -207,6 +208,8 @@ impl Answer<'_> {
             Aggregate::Max => format!("; {} does not always complete", statistic.metric.noun),
             _ => format!("; {} never completes", noun(&statistic)),
         }));
+        let problem = answer.report.problems().first().map(ProblemKind::name);
+        text.extend(problem.iter().map(|name| format!("; remaining problem: {name}")));
         if tuned.current.status == Status::Failed {
             text += "; the current settings fail a threshold";
         }
@@ -219,7 +222,7 @@ impl Answer<'_> {
             text += &format!("; unconfirmed (low confidence): {}", open.join(", "));
         }
         let is_clean = open.is_empty() && worst.is_none() && never.is_none() && !ended_early;
-        (if is_clean { Tone::Good } else { Tone::Plain }, text)
+        (if is_clean && problem.is_none() { Tone::Good } else { Tone::Plain }, text)
     }
 
     /// Explains why nothing passes.

@@ -174,7 +174,7 @@ fn detailed_formats_show_every_period_with_its_deadline() {
 fn the_headline_is_the_worst_problem() {
     let Headline { finding, after, basis, tone, .. } =
         choose(&with_problems(&[]), &PlanFacts::default());
-    let wanted = "No working leader in 2 of 3 runs. Worst case: no quorum, over 45s (run ended).";
+    let wanted = "Leader outage in 2 of 3 runs. Worst case: no quorum, over 45s (run ended).";
     assert_eq!(((finding + &after).as_str(), basis.worst, tone), (wanted, Some(2), Tone::Bad));
 }
 
@@ -188,7 +188,7 @@ fn the_last_line_names_problems_and_warnings_but_not_symptoms() {
     for (run, wanted, last) in [
         (&symptom, &[][..], "DONE: no thresholds set; no problems found"),
         (&symptom, passing, "PASS: 1 of 1 threshold met; no problems found"),
-        (&problem, passing, "PASS: 1 of 1 threshold met; problem: probes need TCP"),
+        (&problem, passing, "PASS: 1 of 1 threshold met; problem: UDP outage"),
         (
             &skipped,
             &[],
@@ -455,7 +455,7 @@ fn a_run_that_ended_early_fails_in_every_format() {
     assert!(
         text(Format::Github).starts_with("::error title=two <zones>%3A incomplete::1 of 2 runs")
     );
-    let said = "1 of 2 runs ended early (seed 1 at 62s): more than 2 messages queued at a node\n  on average\nFAIL: incomplete results; no problems found\n";
+    let said = "1 of 2 runs ended early (seed 1 at 62s): more than 2 messages queued at a node\n  on average\nFAIL: incomplete results\n";
     assert!(text(Format::Text).ends_with(said), "{}", text(Format::Text));
 }
 
@@ -472,7 +472,7 @@ fn the_verdict_names_each_metric_once_and_counts_the_others() {
     let report =
         Report::new(scenario_info(), vec![outcome(1, Some(9 * SECOND), 0)], &thresholds(&wanted));
     let text = render(&report, Format::Text, &RenderOptions::default());
-    assert!(text.ends_with("\nFAIL: 6 of 6 thresholds failed; no problems found\n"), "{text}");
+    assert!(text.ends_with("\nFAIL: 6 of 6 thresholds failed\n"), "{text}");
     let text = render(&report, Format::Markdown, &RenderOptions::default());
     let said = "failed: detection.first, detection.all, suspicions and 2 more metrics";
     assert!(text.contains(said), "{text}");

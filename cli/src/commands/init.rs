@@ -67,11 +67,10 @@ pub fn created(path: &Path) -> String {
 fn starter(name: &str, preset: &str, nodes: u32) -> String {
     let bound = detection_bound(preset, nodes);
     let duration = bound + 20;
-    let forget = if preset == "dskit" {
-        "  # The instance stays in the ring until an operator forgets it.\n  \
-         - at: 20s\n    forget: {pick: 1}\n"
+    let config = if preset == "dskit" {
+        "# Without auto_forget, a crashed instance stays in the ring.\n  config: {auto_forget: 10m}"
     } else {
-        ""
+        "# config: {gossip_interval: 200ms, retransmit_mult: 4}"
     };
     format!(
         r#"# A Wavetank scenario. Run it with `wavetank run FILE`.
@@ -84,7 +83,7 @@ cluster:
   preset: {preset}
   nodes: {nodes}
   # Override the preset's settings here:
-  # config: {{gossip_interval: 200ms, retransmit_mult: 4}}
+  {config}
 
 network:
   latency: 1ms  # one way
@@ -94,7 +93,7 @@ timeline:
   # Crash one random node.
   - at: 10s
     crash: {{nodes: {{pick: 1}}}}
-{forget}
+
 # `wavetank run` exits with code 99 if a threshold fails.
 # Run `wavetank metrics` to list the available metrics.
 thresholds:

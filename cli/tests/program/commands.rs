@@ -133,7 +133,8 @@ fn the_library_is_listed_shown_and_copied() {
 fn init_writes_a_scenario_that_passes_with_every_preset() {
     let shell = Shell::new();
     for preset in wavetank::scenarios::presets::PRESETS {
-        for nodes in [2, 12] {
+        // A ring of two has no write quorum after a crash.
+        for nodes in [if preset.name == "dskit" { 3 } else { 2 }, 12] {
             let file = format!("{}-{nodes}.yaml", preset.name);
             let done = shell.run(&format!("init {file} --preset {} --nodes {nodes}", preset.name));
             assert_eq!(done.code, 0, "{file}: {}", done.err);

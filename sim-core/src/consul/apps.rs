@@ -397,7 +397,9 @@ impl Apps {
         if !changed.is_empty() {
             self.locks.changed(Scene { truth: &self.truth, runtime, now });
             let contenders: Vec<Slot> = self.contenders.iter().map(|(_, slot)| *slot).collect();
-            contenders.into_iter().for_each(|slot| self.update_reach(runtime, slot, now));
+            for slot in contenders {
+                self.update_reach(runtime, slot, now);
+            }
         }
         for &slot in &nodes {
             let mut locks = 0..self.truth.definitions.locks.len() as LockId;
@@ -409,9 +411,15 @@ impl Apps {
             return;
         }
         let scene = Scene { truth: &self.truth, runtime, now };
-        nodes.iter().for_each(|slot| self.dns_check.node_changed(scene, *slot));
-        changed.into_iter().for_each(|home| self.dns_check.datacenter_changed(scene, home));
-        nodes.into_iter().for_each(|slot| self.replace_probes(runtime, hosts, slot));
+        for slot in &nodes {
+            self.dns_check.node_changed(scene, *slot);
+        }
+        for home in changed {
+            self.dns_check.datacenter_changed(scene, home);
+        }
+        for slot in nodes {
+            self.replace_probes(runtime, hosts, slot);
+        }
     }
 
     /// Works out whether a contender can reach the leader.
@@ -491,7 +499,7 @@ impl Apps {
         match *event {
             _ if self.truth.definitions.services.is_empty() => {}
             Event::Raft(raft::Event::Committed(last)) => {
-                self.dns_check.committed(scene, slot, last)
+                self.dns_check.committed(scene, slot, last);
             }
             Event::SyncFailed(..) => self.dns_check.sync_failed(scene, slot),
             _ => {}

@@ -35,7 +35,7 @@ pub(super) struct Deadlines {
 impl Deadlines {
     pub fn new(plan: &Plan, servers: &Servers) -> Self {
         let (cluster, raft) = (&plan.cluster, servers.config.raft);
-        let members = cluster.members.as_ref().map_or(cluster.slots(), |members| members.len());
+        let members = cluster.members.as_ref().map_or(cluster.slots(), crate::plan::SlotSet::len);
         let lan = cluster.configs.iter().map(|config| Deadline::detection(config, members));
         let lan = lan.max().unwrap_or_default();
         let wan = servers.wan.as_ref().filter(|_| servers.write_to.is_some());

@@ -118,7 +118,6 @@ fn scenario_info() -> ScenarioInfo {
         hash: "blake3:ab12".into(),
         description: "One node crashes.".into(),
         facts: [("nodes".into(), "64".into())].into(),
-        ..ScenarioInfo::default()
     }
 }
 

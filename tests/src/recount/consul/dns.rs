@@ -123,7 +123,9 @@ impl Dns {
                 for ((resolver, key), seen) in self.observations.iter_mut().filter(|_| is_first) {
                     let wrong =
                         seen.wrong.as_mut().filter(|_| (resolver, &key.0) == (&of.0, &of.1));
-                    wrong.into_iter().for_each(|wrong| wrong.is_partial = true);
+                    if let Some(wrong) = wrong {
+                        wrong.is_partial = true;
+                    }
                 }
             }
             "applications stopped" => self.stop(truth, line.slot(), recount),

@@ -40,7 +40,7 @@ fn explain_lists_the_problems_of_a_run_in_the_same_order() {
             all.iter().filter(|p| !p.is_symptom).map(|p| p.metric).collect();
         listed.dedup();
         let problems = report.problems();
-        assert_eq!(listed, Vec::from_iter(problems.iter().map(|kind| kind.metric.name)));
+        assert_eq!(listed, problems.iter().map(|kind| kind.metric.name).collect::<Vec<_>>());
         assert_eq!(all[0].metric, worst);
         let text = explain::explain(&checked, &all[0]).text(200, false);
         let reason = problems[0].cases[0].reason.unwrap().text();

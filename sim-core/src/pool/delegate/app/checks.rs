@@ -130,7 +130,9 @@ impl Pool<'_> {
             Kind::NetworkDb => {
                 let own = app.endpoints.all.iter().filter(|(_, e)| e.slot == slot);
                 let own: Vec<u32> = own.map(|(&key, _)| key).collect();
-                own.into_iter().for_each(|key| self.check_subject(key));
+                for key in own {
+                    self.check_subject(key);
+                }
             }
         }
         self.check_node(slot);
@@ -150,7 +152,9 @@ impl Pool<'_> {
         for slot in Slot::all(self.delegates.len()) {
             let Some(app) = self.checked_app() else { return };
             let keys = app.checks.records.wrong_keys(slot);
-            keys.into_iter().for_each(|key| self.check_record(slot, key));
+            for key in keys {
+                self.check_record(slot, key);
+            }
         }
     }
 
@@ -198,7 +202,9 @@ impl Pool<'_> {
     /// Checks the instances whose state or health just changed in the ring of the node on a slot.
     pub(super) fn check_changed_instances(&mut self, slot: Slot) {
         let mut keys = std::mem::take(&mut self.kernel.delegates.changed_instances);
-        keys.iter().for_each(|&key| self.check_record(slot, key));
+        for &key in &keys {
+            self.check_record(slot, key);
+        }
         let Some(AppMeasures { checks, .. }) = self.checked_app() else { return };
         let has_gone = keys.drain(..).any(|key| checks.gone.contains_key(&key));
         if has_gone || checks.quorum.is_wrong(slot, QUORUM) {
@@ -272,7 +278,9 @@ impl Pool<'_> {
         let Some(AppMeasures { checks, endpoints, .. }) = self.checked_app() else { return };
         let keys = checks.instances.keys().chain(checks.silences.keys());
         let keys: Vec<u32> = keys.chain(endpoints.all.keys()).copied().collect();
-        keys.into_iter().for_each(|key| self.check_record(slot, key));
+        for key in keys {
+            self.check_record(slot, key);
+        }
     }
 
     /// Checks all nodes' records of a key.
@@ -282,7 +290,9 @@ impl Pool<'_> {
             Some(endpoint) => endpoints.members(endpoint.network).collect(),
             None => Slot::all(self.delegates.len()).collect(),
         };
-        slots.into_iter().for_each(|slot| self.check_record(slot, key));
+        for slot in slots {
+            self.check_record(slot, key);
+        }
     }
 
     fn check_record(&mut self, slot: Slot, key: u32) {

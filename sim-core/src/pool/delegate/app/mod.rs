@@ -418,7 +418,9 @@ impl Pool<'_> {
         for slot in swarm {
             self.with_app(slot, |node| node.converge_ingress(&members));
         }
-        slots.iter().for_each(|&slot| self.app_changed(slot));
+        for &slot in slots {
+            self.app_changed(slot);
+        }
     }
 
     /// Treats the wall clock offsets at the start of the run as having always been there, so that

@@ -422,7 +422,7 @@ impl Apps {
         }
     }
 
-    /// Works out whether a contender can reach the leader.
+    /// Updates whether a contender can reach the leader.
     fn update_reach(&mut self, runtime: &Runtime<Agent>, slot: Slot, now: Time) {
         let Datacenter { starting, serving, .. } = self.truth.datacenter(slot);
         let reaches = serving.linked.iter().any(|server| runtime.can_call(slot, *server));

@@ -1,4 +1,5 @@
-//! The deadlines of the server checks, and periods that brief recoveries do not end.
+//! The deadlines of server failures, which the DNS and lock checks also use, and periods that brief
+//! recoveries do not end.
 
 use std::collections::BTreeMap;
 

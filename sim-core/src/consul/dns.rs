@@ -34,7 +34,7 @@ const MAX_PERIODS: usize = 200;
 /// An instance, by service and node name.
 pub(super) type Key = (ServiceId, MemberId);
 
-/// The times at which an instance's failure passed the first three [`STAGES`].
+/// The times at which an instance's failure passed the first three [`metrics::DNS_STAGES`].
 type Milestones = [Time; 3];
 
 /// An instance's true state, and the progress of its failure toward DNS.

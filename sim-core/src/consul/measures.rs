@@ -1,4 +1,4 @@
-//! Measures elections, writes and Nomad clients, and checks Raft's safety properties
+//! Counts elections, measures write latency and Nomad clients, and checks Raft's safety properties
 //! (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", figure 3).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,9 +93,9 @@ pub(super) fn step(points: &mut Vec<(Nanos, f64)>, now: Time, value: f64) {
     }
 }
 
-/// The state of one datacenter's Raft cluster.
+/// What one datacenter's Raft cluster has done so far.
 #[derive(Debug, Default)]
-struct Leadership {
+struct Progress {
     term: Term,
     safety: Safety,
     /// When the latest successful write started.
@@ -109,7 +109,7 @@ pub(super) struct AgentMeasures {
     is_nomad: bool,
     servers: BTreeMap<Slot, History>,
     latencies: Buckets,
-    datacenters: Vec<Leadership>,
+    datacenters: Vec<Progress>,
     /// The Nomad clients that have stopped but are not yet marked down.
     stopped_clients: BTreeMap<MemberId, Option<Time>>,
     /// The running Nomad clients that are marked down.
@@ -133,7 +133,7 @@ impl AgentMeasures {
             is_nomad: product == Product::Nomad,
             servers: servers.iter().map(history).collect(),
             datacenters: (0..plan.cluster.datacenters.len().max(1))
-                .map(|_| Leadership::default())
+                .map(|_| Progress::default())
                 .collect(),
             ..Self::default()
         }

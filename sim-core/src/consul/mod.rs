@@ -3,6 +3,19 @@
 //!
 //! Without services and locks, only the writers among the Consul clients run an agent, because the
 //! others would only gossip.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `quorum` | Whether a leader can commit, and which servers can reach it |
+//! | `servers`, `clients` | The checks of leaders, voters and clients, and their outage metrics |
+//! | `health` | Decides when to evaluate those checks |
+//! | `check` | The deadlines of server failures, and the rule for outages that flap |
+//! | `measures` | Elections, write latency, Raft's safety properties and Nomad's client status |
+//! | `apps` | Runs services, resolvers and lock contenders, and keeps their true state |
+//! | `serving` | The servers that answer DNS queries and renew sessions |
+//! | `answers`, `locks` | The checks of DNS and locks, and the lock metrics |
+//! | `dns`, `queries` | The DNS metrics, as resolvers see them |
+//! | `wan`, `log` | The WAN pool, and the agents' records for traces |
 
 mod answers;
 mod apps;

@@ -12,7 +12,7 @@ use wavetank_protocol::{Nanos, Time};
 use super::{check::Deadlines, servers::Servers};
 use crate::{Slot, outcome::Reason, runtime::Runtime};
 
-/// The part that each server of a datacenter plays now.
+/// The servers of a datacenter, by what they can do now.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Serving {
     /// The servers that are neither stopped, paused nor leaving.
@@ -38,7 +38,7 @@ pub(super) struct Datacenter {
     pub serving: Serving,
     /// When [`Self::serving`] last changed.
     pub changed_at: Option<Time>,
-    /// The time within which agents should get over that change.
+    /// The time within which agents should recover from that change.
     pub failover: Nanos,
     /// Whether it has ever had a leader.
     pub has_led: bool,
@@ -47,7 +47,7 @@ pub(super) struct Datacenter {
 }
 
 impl Datacenter {
-    /// Works out the part that each server plays now, and returns whether it has changed.
+    /// Updates [`Self::serving`], and returns whether it has changed.
     pub fn update(
         &mut self,
         runtime: &Runtime<Agent>,

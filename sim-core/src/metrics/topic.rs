@@ -4,7 +4,7 @@
 macro_rules! topics {
     ($($topic:ident $name:literal)*) => {
         /// A subject that one or more metrics measure. A comparison names each topic once, and a
-        /// summary lists problems in this order.
+        /// summary lists symptoms in this order.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Topic {
             $(#[doc = concat!("Metrics about ", $name, ".")] $topic,)*

@@ -337,7 +337,7 @@ impl ConvergenceTime {
     }
 
     /// Returns the time of the slowest change and its convergence time, which is `None` if the run
-    /// ends with incorrect lists or `is_split`.
+    /// ends with incorrect lists, or if `is_split` is set.
     pub fn finish(&self, is_split: bool) -> (Time, Option<Nanos>) {
         let began = self.last_change.unwrap_or(Time::ZERO);
         let Some(correct_since) = self.correct_since.filter(|_| !is_split) else {

@@ -163,7 +163,7 @@ pub struct MetricsCollector<M> {
     entry_ids: Vec<String>,
     convergence: Convergence,
     convergence_time: ConvergenceTime,
-    /// Whether the run ends with an agent that exited on its own or with a split in another pool.
+    /// Whether the run ends with an agent that exited on its own, or with a split in another pool.
     /// Correct lists do not make such a cluster converged.
     pub(crate) is_incomplete: bool,
     pub(crate) lists: ListChecks,

@@ -262,7 +262,7 @@ fn name_of(
     match subject {
         Subject::Stale((id, name)) | Subject::Missing((id, name)) => {
             let service = &truth.definitions.services[usize::from(id)].name;
-            format!("{service} on {}", truth.node(instances[&(name, id)].slot).label)
+            truth.subject(service, instances[&(name, id)].slot)
         }
         Subject::Unanswered(home) => {
             format!("all services in {}", truth.datacenters[usize::from(home)].name)

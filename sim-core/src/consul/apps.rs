@@ -97,6 +97,11 @@ impl Truth {
         (servers.iter().filter(|server| runtime.can_call(slot, **server)).count(), servers.len())
     }
 
+    /// Names a service or lock on a node, as in `web on node-4`.
+    pub fn subject(&self, name: &str, slot: Slot) -> String {
+        format!("{name} on {}", self.node(slot).label)
+    }
+
     /// Returns a sample about a service or lock on a node.
     pub fn sample(
         &self,
@@ -105,8 +110,7 @@ impl Truth {
         since: Time,
         value: Option<Nanos>,
     ) -> Sample {
-        let subject = format!("{} on {}", of.0, self.node(of.1).label);
-        Sample { subject, ..Sample::new(metric, since, value) }
+        Sample { subject: self.subject(of.0, of.1), ..Sample::new(metric, since, value) }
     }
 }
 
@@ -178,7 +182,7 @@ pub(super) struct Apps {
 
 impl Apps {
     /// Creates the applications, or returns `None` if there are no services and no locks.
-    pub fn new(plan: &Plan, settings: &Servers) -> Option<Self> {
+    pub fn new(plan: &Plan, settings: &Servers, layout: &[super::Datacenter]) -> Option<Self> {
         let Applications { definitions, instances, contenders, resolvers } = &settings.applications;
         if definitions.is_empty() {
             return None;
@@ -197,23 +201,20 @@ impl Apps {
         };
         let nodes: Vec<NodeTruth> = cluster.each_slot().map(node).collect();
         let (mut datacenters, mut probes, mut probing) = (Vec::new(), Vec::new(), BTreeSet::new());
-        for home in 0..cluster.datacenters.len().max(1) {
-            let is_local = |slot: &Slot| usize::from(nodes[slot.index()].home) == home;
+        for (index, super::Datacenter { name, servers, .. }) in layout.iter().enumerate() {
+            let is_local = |slot: &Slot| usize::from(nodes[slot.index()].home) == index;
             let initial = cluster.each_slot().filter(|(_, group, _)| !group.stopped);
             let initial = initial.map(|(slot, ..)| slot).filter(is_local);
             let (starting, clients): (Vec<Slot>, Vec<Slot>) =
                 initial.partition(|slot| settings.slots.contains(*slot));
-            let servers: Vec<Slot> = settings.slots.iter().filter(is_local).collect();
             let use_servers = clients.is_empty();
-            probing.extend(spread_evenly(if use_servers { &servers } else { &clients }, PROBES));
+            probing.extend(spread_evenly(if use_servers { servers } else { &clients }, PROBES));
             probes.push(Probes { use_servers, vacancies: 0 });
-            let name = cluster.datacenters.get(home).map_or("dc1", String::as_str).to_owned();
-            let starting = starting.into_iter().collect();
             datacenters.push(Datacenter {
-                index: home,
-                name,
-                servers,
-                starting,
+                index,
+                name: name.clone(),
+                servers: servers.clone(),
+                starting: starting.into_iter().collect(),
                 ..Datacenter::default()
             });
         }

@@ -113,7 +113,7 @@ fn is_healthy(Scene { truth, runtime, .. }: Scene<'_>, lock: &Lock, slot: Slot) 
 
 /// Returns the incident of a holder that loses its lock now, if the holder is healthy.
 fn loss(scene: Scene<'_>, lock: &Lock, slot: Slot) -> Option<Incident> {
-    let subject = format!("{} on {}", lock.name, scene.truth.node(slot).label);
+    let subject = scene.truth.subject(&lock.name, slot);
     is_healthy(scene, lock, slot).then(|| incident(&metrics::LOCKS_LOST, subject, scene.now))
 }
 
@@ -323,7 +323,7 @@ impl LockMeasures {
                 }
             }
             for (slot, Contender { history, .. }) in &own.contenders {
-                let subject = format!("{} on {}", lock.name, truth.node(*slot).label);
+                let subject = truth.subject(&lock.name, *slot);
                 outcome.curves.push(curve("locks.state", &subject, history));
             }
         }

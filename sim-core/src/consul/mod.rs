@@ -178,7 +178,7 @@ impl Agents {
             });
         }
         writers.sort_unstable();
-        let datacenters = datacenters.into();
+        let datacenters: Arc<[Datacenter]> = datacenters.into();
         Some(Self {
             runtime: Runtime::new(plan, keys),
             config: *config,
@@ -187,7 +187,7 @@ impl Agents {
             measures: AgentMeasures::new(plan, slots, config.product),
             health: Health::new(plan, settings, &datacenters, &writers),
             definitions: Arc::clone(&settings.applications.definitions),
-            apps: Apps::new(plan, settings),
+            apps: Apps::new(plan, settings, &datacenters),
             reported_reach: BTreeMap::new(),
             reported_views: BTreeMap::new(),
             datacenters,

@@ -75,7 +75,7 @@ impl QueryResults {
         if has_failed {
             self.errors.entry((slot, id)).or_insert_with(|| {
                 let service = &truth.definitions.services[usize::from(id)].name;
-                let subject = format!("{service} on {}", truth.node(slot).label);
+                let subject = truth.subject(service, slot);
                 Incident { from: sent.0, ..incident(&metrics::DNS_FAILED, subject, now) }
             });
         } else if now - sent > HANGING {

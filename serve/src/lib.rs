@@ -27,7 +27,6 @@ use wavetank_sim_core::plan::Plan;
 pub use ipnet::IpNet;
 pub use keys::parse_keys;
 pub use server::Server;
-pub use verdict::HARMLESS_LAG;
 pub use wavetank_protocol::Key;
 
 /// The settings of a [`Server`].

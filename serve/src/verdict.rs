@@ -6,16 +6,15 @@ use std::{
     time::Duration,
 };
 
-use wavetank_protocol::{Nanos, time::MILLISECOND};
+use wavetank_protocol::Nanos;
 use wavetank_sim_core::{
     Slot,
+    metrics::HARMLESS_LAG,
     plan::{Action, Plan, RealNames},
 };
 
 use crate::observer::Observer;
 
-/// The lag up to which the simulation counts as keeping up, in nanoseconds.
-pub const HARMLESS_LAG: Nanos = 250 * MILLISECOND;
 /// The maximum number of agents that a reason names.
 const MAX_NAMED: usize = 8;
 

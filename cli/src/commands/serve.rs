@@ -17,11 +17,9 @@ use wavetank::{
         files::{MAX_FILE_BYTES, read_text},
         idle_text,
     },
-    sim_core::{outcome::Unit, sanitize::sanitize_plain},
+    sim_core::{metrics::HARMLESS_LAG, outcome::Unit, sanitize::sanitize_plain},
 };
-use wavetank_serve::{
-    HARMLESS_LAG, IpNet, Key, Notice, Options, Server, Status, check_supported, parse_keys,
-};
+use wavetank_serve::{IpNet, Key, Notice, Options, Server, Status, check_supported, parse_keys};
 
 use crate::{
     args,

@@ -10,10 +10,6 @@ use wavetank_sim_core::{
 
 use super::{Report, Run, Summary};
 
-/// The lag above which real agents may miss probe deadlines, in nanoseconds. It is half of
-/// memberlist's LAN probe timeout.
-const MAX_HARMLESS_LAG: f64 = 250e6;
-
 /// The counters that tell flapping from other resurrections.
 pub(crate) const FLAPPING_INPUTS: [&Metric; 4] = [
     &metrics::RESURRECTIONS,
@@ -154,7 +150,7 @@ impl Report {
             }
             Some(Summary::Counter(counter)) => counter.count,
             Some(Summary::Gauge(gauge)) => {
-                u64::from(metric == &metrics::REAL_LAG && gauge.max > MAX_HARMLESS_LAG)
+                u64::from(metric == &metrics::REAL_LAG && gauge.max > metrics::HARMLESS_LAG as f64)
             }
         }
     }

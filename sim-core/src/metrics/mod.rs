@@ -131,6 +131,10 @@ pub enum Better {
     Higher,
 }
 
+/// The [`REAL_LAG`] above which real agents may miss probe deadlines, in nanoseconds. It is half of
+/// memberlist's LAN probe timeout.
+pub const HARMLESS_LAG: u64 = 250_000_000;
+
 /// How much a metric matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricRole {

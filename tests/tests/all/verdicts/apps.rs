@@ -7,7 +7,8 @@ use wavetank_sim_core::{
     outcome::{Outcome, Problem},
 };
 
-use crate::common::{plan, plan_of};
+use super::run_case;
+use crate::common::plan_of;
 
 const RING: &str = "preset: dskit, nodes: 4";
 const PEERS: &str = "preset: alertmanager, nodes: 3";
@@ -34,8 +35,7 @@ fn problems(outcome: &Outcome, check: &Metric) -> Vec<String> {
 
 #[test]
 fn restarts_do_not_hide_an_unhealthy_instance() {
-    let case = include_str!("../../../data/verdicts/restarts-hide-unhealthy.yaml");
-    let outcome = Simulation::run(&plan(case), 1);
+    let outcome = run_case("restarts-hide-unhealthy", 1);
     assert!(count(&outcome, &metrics::RING_UNHEALTHY) > 0);
     assert_eq!(count(&outcome, &metrics::RING_QUORUM_LOST), 1);
     let own = |p: &&Problem| p.metric == metrics::RING_CHECK.name && p.subject == "node-4";

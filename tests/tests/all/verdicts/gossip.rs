@@ -6,17 +6,8 @@ use wavetank_sim_core::{
     outcome::{Outcome, Reason},
 };
 
-use crate::common::{plan, plan_of};
-
-/// Runs a scenario in `tests/data/verdicts`.
-macro_rules! case {
-    ($name:literal, $seed:expr) => {
-        Simulation::run(
-            &plan(include_str!(concat!("../../../data/verdicts/", $name, ".yaml"))),
-            $seed,
-        )
-    };
-}
+use super::run_case;
+use crate::common::plan_of;
 
 fn samples(outcome: &Outcome, metric: &Metric) -> Vec<Option<u64>> {
     outcome.samples.iter().filter(|sample| sample.metric == metric).map(|s| s.value).collect()
@@ -40,7 +31,7 @@ fn check(cluster: &str, duration: &str, timeline: &[&str], wanted: &[&str]) {
 
 #[test]
 fn agents_that_exit_are_problems_and_prevent_convergence() {
-    let outcome = case!("agents-quit-and-cluster-converges", 1);
+    let outcome = run_case("agents-quit-and-cluster-converges", 1);
     let exits = outcome.problems.iter().filter(|p| p.metric == metrics::EXITS_CHECK.name);
     assert_eq!(exits.map(|p| p.reason).collect::<Vec<_>>(), [Reason::NameConflict; 9]);
     assert_eq!(samples(&outcome, &metrics::CONVERGENCE), [None]);
@@ -49,7 +40,7 @@ fn agents_that_exit_are_problems_and_prevent_convergence() {
 #[test]
 fn a_leaving_node_is_not_expected_to_learn_of_another_leave() {
     for seed in 1..=4 {
-        let outcome = case!("two-nodes-leave", seed);
+        let outcome = run_case("two-nodes-leave", seed);
         let times = samples(&outcome, &metrics::DISSEMINATION_T100);
         assert!(
             times.len() == 2 && times.iter().all(|time| time.is_some_and(|t| t < 5_000_000_000))
@@ -73,7 +64,7 @@ fn a_leaving_node_is_not_expected_to_learn_of_a_container() {
 
 #[test]
 fn a_closed_udp_port_is_a_problem_but_packet_loss_is_not() {
-    let outcome = case!("udp-closed-everywhere", 1);
+    let outcome = run_case("udp-closed-everywhere", 1);
     let found: Vec<_> = outcome.problems.iter().map(|p| (&*p.subject, p.reason, p.count)).collect();
     assert!(found.contains(&("gossip pool", Reason::UdpBlocked, 8)), "{found:?}");
     let lossy = Simulation::run(&plan_of("nodes: 2", "loss: 2%", "1h", &[]), 1);
@@ -88,7 +79,7 @@ fn a_closed_udp_port_is_a_problem_but_packet_loss_is_not() {
 
 #[test]
 fn a_split_wan_pool_is_a_problem_and_prevents_convergence() {
-    let outcome = case!("wan-split-unseen", 1);
+    let outcome = run_case("wan-split-unseen", 1);
     let split = "split: WAN pool, partition, west-0.dc2 west-1.dc2 west-2.dc2 (open)";
     assert_eq!(problems(&outcome), [split]);
     assert_eq!(outcome.problems[0].from, 10_000_000_000);

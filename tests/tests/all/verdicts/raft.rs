@@ -5,16 +5,13 @@ use wavetank::{
     Scenario,
     trace::{self, Filter, LineKind},
 };
-use wavetank_sim_core::{cluster::Simulation, metrics::WRITES_LATENCY, outcome::Outcome};
+use wavetank_sim_core::{metrics::WRITES_LATENCY, outcome::Outcome};
 
+use super::{case, run_case};
 use crate::{
     common::text,
     consul::{assert_within, count},
 };
-
-fn case(name: &str) -> Scenario {
-    Scenario::load(format!("{}/data/verdicts/{name}.yaml", env!("CARGO_MANIFEST_DIR"))).unwrap()
-}
 
 /// Returns a function that lists the times, in seconds, of the trace lines with a key and value.
 fn traced(scenario: &Scenario, seed: u64) -> impl Fn(&str, &str) -> Vec<f64> + use<> {
@@ -36,7 +33,7 @@ fn latencies(run: &Outcome) -> Vec<f64> {
 
 #[test]
 fn a_slow_disk_delays_writes_as_much_as_measured() {
-    let run = Simulation::run(&case("slow-disk-stops-all-writes").check().unwrap().plan, 1);
+    let run = run_case("slow-disk-stops-all-writes", 1);
     let mut all = latencies(&run);
     assert_eq!((all.len() as u64, count(&run, "writes.failed")), (count(&run, "writes"), 0));
     // Both writers start 10 writes before the fault.

@@ -1,18 +1,12 @@
 //! All commands use the same list of problems.
 
-use std::path::Path;
-
 use wavetank::{
-    Scenario,
     compare::{CompareOptions, Comparison},
     explain,
     reports::terminal::Tone,
 };
 
-fn case(name: &str) -> Scenario {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/verdicts");
-    Scenario::load(folder.join(format!("{name}.yaml"))).unwrap().seed(1)
-}
+use super::case;
 
 #[test]
 fn a_slow_wan_link_is_a_regression() {
@@ -33,7 +27,7 @@ fn explain_lists_the_problems_of_a_run_in_the_same_order() {
         ("three-leaders", "problems.leaders", "several leaders"),
         ("udp-closed-everywhere", "problems.udp", "Cause: closed UDP port"),
     ] {
-        let scenario = case(name).set("duration", "3m");
+        let scenario = case(name).seed(1).set("duration", "3m");
         let (checked, report) = (scenario.check().unwrap(), scenario.run().unwrap());
         let all = explain::problems(&checked.plan, &report);
         let mut listed: Vec<&str> =

@@ -1,14 +1,13 @@
 //! Verdicts on Consul and Nomad servers.
 
-use std::{fs, path::Path};
-
 use wavetank_sim_core::{
     cluster::Simulation,
     outcome::{Gauge, Outcome, Reason},
 };
 
+use super::run_case;
 use crate::{
-    common::{plan, plan_of},
+    common::plan_of,
     consul::{assert_within, count, seconds},
 };
 
@@ -16,12 +15,6 @@ const LEADER: &str = "problems.leader";
 const LEADERS: &str = "problems.leaders";
 const CLIENTS: &str = "problems.clients";
 const VOTERS: &str = "problems.voters";
-
-/// Runs a scenario in `tests/data/verdicts`.
-fn case(name: &str) -> Outcome {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("data/verdicts/{name}.yaml"));
-    Simulation::run(&plan(&fs::read_to_string(path).unwrap()), 1)
-}
 
 /// Returns a cluster of three servers and three clients. `keys` are added to its `consul` section.
 fn consul(keys: &str) -> String {
@@ -47,7 +40,7 @@ fn gauge(run: &Outcome, metric: &str) -> Gauge {
 
 #[test]
 fn replacing_the_clients_does_not_end_the_measurement_of_writes() {
-    let run = case("replaced-clients-end-measurement");
+    let run = run_case("replaced-clients-end-measurement", 1);
     assert_eq!(problems(&run), [(LEADER, Reason::FrozenDisk), (VOTERS, Reason::FrozenDisk)]);
     assert_eq!(seconds(&run, "writes.outage"), [f64::INFINITY]);
     assert_within(gauge(&run, "writes.availability").min, 0.4, 0.5);
@@ -56,21 +49,21 @@ fn replacing_the_clients_does_not_end_the_measurement_of_writes() {
 
 #[test]
 fn there_is_no_failure_tolerance_without_a_leader() {
-    let run = case("tolerance-without-leader");
+    let run = run_case("tolerance-without-leader", 1);
     assert_eq!(problems(&run), [(LEADER, Reason::NoQuorum)]);
     assert_within(gauge(&run, "raft.failure_tolerance").sum, 0.033, 0.034);
 }
 
 #[test]
 fn three_servers_in_bootstrap_mode_are_three_leaders() {
-    let run = case("three-leaders");
+    let run = run_case("three-leaders", 1);
     assert_eq!(problems(&run), [(LEADERS, Reason::SeparateClusters)]);
     assert_eq!(run.problems[0].count, 3);
 }
 
 #[test]
 fn clients_that_do_not_write_count_too() {
-    let run = case("unsampled-clients-cut-off");
+    let run = run_case("unsampled-clients-cut-off", 1);
     assert_eq!(problems(&run), [(CLIENTS, Reason::BlockedRpc)]);
     assert_eq!([count(&run, CLIENTS), count(&run, "writes.failed")], [15, 15]);
     assert_within(gauge(&run, "writes.availability").min, 0.04, 0.05);
@@ -78,7 +71,7 @@ fn clients_that_do_not_write_count_too() {
 
 #[test]
 fn a_long_leader_outage_is_a_problem_although_it_ends() {
-    let run = case("ten-minutes-stale-no-problems");
+    let run = run_case("ten-minutes-stale-no-problems", 1);
     assert_eq!(problems(&run)[0], (LEADER, Reason::FrozenDisk));
     assert_eq!(seconds(&run, "leader.downtime"), [600.0]);
 }

@@ -10,10 +10,9 @@ use crate::{
     consul::{assert_within, count, seconds},
 };
 
-/// Runs a scenario of `tests/data/verdicts` after replacing parts of its text.
+/// Runs a scenario from `tests/data/verdicts` after replacing parts of its text.
 fn case(name: &str, edits: &[(&str, &str)]) -> Outcome {
-    let path = format!("{}/data/verdicts/{name}.yaml", env!("CARGO_MANIFEST_DIR"));
-    let mut text = std::fs::read_to_string(path).unwrap();
+    let mut text = super::case(name).text().to_owned();
     for (old, new) in edits {
         assert!(text.contains(old), "{name} lacks `{old}`");
         text = text.replace(old, new);

@@ -35,7 +35,7 @@ pub struct Period {
     pub from: Time,
     /// When the check last failed.
     pub until: Time,
-    /// The longest deadline of its failures.
+    /// The longest deadline of its failures before it became overdue.
     pub deadline: Nanos,
     state: State,
     /// The latest reason is last.
@@ -119,7 +119,11 @@ impl<K: Copy + Ord> Periods<K> {
             || Period { from: now, until: now, deadline, state: State::Ended, phases: vec![] };
         let period = self.latest.entry(subject).or_insert_with(new);
         period.enter(State::Failing, now);
-        (period.until, period.deadline) = (period.until.max(now), period.deadline.max(deadline));
+        period.until = period.until.max(now);
+        // A later fault cannot excuse a period that is already overdue.
+        if period.duration() <= period.deadline {
+            period.deadline = period.deadline.max(deadline);
+        }
         let known = period.phases.iter().position(|phase| phase.reason == reason);
         let new = Phase { reason, duration: 0, nodes: Vec::new() };
         let mut phase = known.map_or(new, |index| period.phases.remove(index));

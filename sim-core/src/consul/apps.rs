@@ -121,8 +121,7 @@ pub(super) fn incident(metric: &'static Metric, subject: String, Time(from): Tim
 }
 
 /// Records that a check fails, with a reason and the nodes involved. Given the start of the period,
-/// `deadlines` returns its usual deadline and an extended one. A period that is already overdue gets
-/// no extension, so that a later fault cannot excuse it.
+/// `deadlines` returns its usual deadline and an extended one.
 pub(super) fn fail<K: Copy + Ord>(
     periods: &mut Periods<K>,
     subject: K,
@@ -132,7 +131,7 @@ pub(super) fn fail<K: Copy + Ord>(
 ) {
     let failure = |deadline| Some(Failure { reason, deadline, nodes });
     periods.set(subject, failure(deadlines(now)[0]), now);
-    if let Some(period) = periods.open(subject).filter(|p| p.duration() <= p.deadline) {
+    if let Some(period) = periods.open(subject) {
         let [_, extended] = deadlines(period.from);
         periods.set(subject, failure(extended), now);
     }

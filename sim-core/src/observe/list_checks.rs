@@ -5,7 +5,10 @@
 //! clocks, and at the views behind the overdue ones. It runs only when a deadline passes, or after
 //! the set of active nodes or the network has changed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use rustc_hash::FxHashMap;
 use wavetank_applications::Config;
@@ -25,6 +28,7 @@ use crate::{
     health::{Failure, Periods},
     metrics,
     outcome::{Outcome, Reason},
+    plan::{Cluster, SlotSet},
 };
 
 /// The number of nodes whose lists are read to find the main part of a pool. A node that none of
@@ -49,6 +53,8 @@ pub struct ListChecks {
     /// By member, one more than the time since which some list has been wrong about it, or 0 if all
     /// are right. Zeroed memory is allocated lazily.
     clocks: Vec<Nanos>,
+    /// The number of slots whose processes are members of the pool.
+    pool_size: u32,
     /// The number of running clocks.
     wrong: usize,
     /// The clock of each stopped process that was missing from a list, and the time of its stop.
@@ -69,9 +75,10 @@ pub struct ListChecks {
 }
 
 impl ListChecks {
-    /// Creates the checks for a pool with this many slots.
-    pub fn new(slots: u32) -> Self {
-        Self { clocks: vec![0; slots as usize], ..Self::default() }
+    /// Creates the checks for a cluster's pool.
+    pub fn new(cluster: &Cluster) -> Self {
+        let pool_size = cluster.members.as_ref().map_or(cluster.slots(), SlotSet::len);
+        Self { clocks: vec![0; cluster.slots() as usize], pool_size, ..Self::default() }
     }
 
     /// Returns whether [`Self::advance`] has work to do.
@@ -209,7 +216,7 @@ impl ListChecks {
     /// Updates all clocks and periods as of `at`. A split `is_final` if the run ends with it.
     fn audit(&mut self, truth: Truth<'_>, at: Time, is_final: bool) {
         let Truth { cluster, convergence, reach, .. } = truth;
-        let slots = cluster.hosts.len() as u32;
+        let slots = self.pool_size;
         let longest = |deadline: fn(&Config, u32) -> Nanos| {
             cluster.configs.iter().map(|config| deadline(config, slots)).max().unwrap_or(0).max(1)
         };
@@ -333,21 +340,30 @@ impl ListChecks {
             let is_new = |since: &Time| at - *since <= cluster.config(slot).tcp_timeout;
             !cluster.hosts[slot.index()].is_frozen() && !self.joining.get(&slot).is_some_and(is_new)
         };
-        let mut rest: Vec<Slot> = Self::active(truth, home).collect();
         let rank = |slot: &Slot| (is_settled(*slot), convergence.holders(cluster.member(*slot)));
-        let center = rest.iter().copied().rev().max_by_key(rank)?;
-        rest.retain(|&slot| {
-            slot != center && (is_settled(slot) || reach.is_partitioned(center, slot))
-        });
-        let mut main = vec![center];
-        for index in 0..MAX_LISTS_READ {
-            let Some(&near) = main.get(index) else { break };
-            main.extend(rest.extract_if(.., |far| {
-                !reach.is_partitioned(near, *far)
-                    && Self::lists(cluster, near, cluster.member(*far))
-                    && Self::lists(cluster, *far, cluster.member(near))
-            }));
-        }
+        let center_of = |slots: &[Slot]| slots.iter().copied().rev().max_by_key(rank);
+        let all: Vec<Slot> = Self::active(truth, home).collect();
+        // Returns the nodes in the part of a node, and those outside of it.
+        let part_of = |center: Slot| {
+            let counts = |slot: Slot| is_settled(slot) || reach.is_partitioned(center, slot);
+            let (mut part, mut rest) = (vec![center], all.clone());
+            rest.retain(|&slot| slot != center && counts(slot));
+            for index in 0..MAX_LISTS_READ {
+                let Some(&near) = part.get(index) else { break };
+                part.extend(rest.extract_if(.., |far| {
+                    !reach.is_partitioned(near, *far)
+                        && Self::lists(cluster, near, cluster.member(*far))
+                        && Self::lists(cluster, *far, cluster.member(near))
+                }));
+            }
+            (part, rest)
+        };
+        // The most listed node can be in a small part, because a new partition changes no list.
+        let first = part_of(center_of(&all)?);
+        let second = center_of(&first.1).filter(|_| first.1.len() >= first.0.len()).map(part_of);
+        let size = |(part, _): &(Vec<Slot>, _)| (part.len(), Reverse(part.iter().min().copied()));
+        let (main, rest) = [first].into_iter().chain(second).max_by_key(size)?;
+        let center = main[0];
         let partitioned = rest.iter().find(|slot| reach.is_partitioned(center, **slot));
         let outside = *partitioned.or(rest.first())?;
         let (a, b) = (cluster.config(center), cluster.config(outside));

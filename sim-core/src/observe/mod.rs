@@ -241,7 +241,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             delegates,
             levels: Levels::new(plan, slots),
             entry_ids: plan.timeline.iter().map(|e| e.id.clone()).collect(),
-            lists: ListChecks::new(slots),
+            lists: ListChecks::new(&plan.cluster),
             first_real: plan.cluster.real_slots().iter().next(),
             reachability: Reachability::new(plan),
             has_duplicate_names: plan

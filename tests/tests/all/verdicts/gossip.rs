@@ -99,6 +99,20 @@ fn a_split_is_a_problem_if_it_is_long_or_lasts_until_the_end() {
 }
 
 #[test]
+fn a_split_names_the_smaller_part_and_ignores_nodes_without_gossip() {
+    let first = ["split: gossip pool, partition, node-0 (open)"];
+    check("nodes: 4", "1m", &["at: 10s, partition: node-0"], &first);
+    let deadline = |nodes| {
+        let cluster = format!("preset: nomad, nodes: {nodes}, nomad: {{servers: 3, writers: 0}}");
+        let outcome =
+            Simulation::run(&plan_of(&cluster, "", "2s", &["at: 1s, partition: leader"]), 1);
+        let split = outcome.problems.iter().find(|p| p.metric == metrics::SPLIT_CHECK.name);
+        split.unwrap().deadline
+    };
+    assert_eq!(deadline(4), deadline(200));
+}
+
+#[test]
 fn a_split_survives_restarts_on_either_side() {
     let partition = "at: 10s, for: 5m, partition: node-5";
     for restart in ["nodes: node-5, delay: 2s", "nodes: node-5, name: new", "nodes: node-1"] {

@@ -48,8 +48,8 @@ fn a_report_lists_agents_that_quit_after_a_name_conflict() {
     };
     // Without a third node, both agents quit.
     let (both, newcomer) = (quits(1), quits(5));
-    assert!(both.contains("\"2 (an agent lost a name conflict vote and quit)"), "{both}");
-    assert!(newcomer.contains("\"1 (an agent lost a name conflict vote and quit)"), "{newcomer}");
+    assert!(both.contains("\"2 in this run; worst: a-0: name conflict"), "{both}");
+    assert!(newcomer.contains("\"1 in this run; worst: late-0: name conflict"), "{newcomer}");
 }
 
 #[test]

@@ -158,6 +158,11 @@ impl<K: Copy + Ord> Periods<K> {
         earlier.chain(&self.latest).map(|(subject, period)| (*subject, period))
     }
 
+    /// Gives the open periods their full length at the end of the run.
+    pub fn count_until(&mut self, end: Time) {
+        self.latest.values_mut().for_each(|period| period.enter(period.state, end));
+    }
+
     /// Ends the run, and adds the check's counter and problems to its outcome.
     pub fn finish(
         &mut self,
@@ -166,9 +171,7 @@ impl<K: Copy + Ord> Periods<K> {
         node_name: impl Fn(Slot) -> String,
         outcome: &mut Outcome,
     ) {
-        for period in self.latest.values_mut() {
-            period.enter(period.state, Time(outcome.simulated));
-        }
+        self.count_until(Time(outcome.simulated));
         let mut problems: Vec<_> = self.iter().filter(|(_, period)| period.is_problem()).collect();
         problems.sort_by_key(|(_, p)| (!p.is_open(), std::cmp::Reverse(p.duration()), p.from));
         outcome.add_count(Counter { metric: check, count: problems.len() as u64 });

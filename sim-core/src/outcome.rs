@@ -307,6 +307,8 @@ reasons! {
     DeadVoter false "dead voter"
     StuckVoter true "dead voter, no cleanup"
     PausedVoter false "paused voter"
+    NoContact false "no contact with leader"
+    NotPromoted false "not promoted"
     NoKnownServer false "no known server"
     NoRoute false "no path to datacenter"
     FailingWrites false "failing writes"

@@ -31,7 +31,7 @@ use crate::{
     health::{Failure, Periods},
     metrics::Metric,
     outcome::{Incident, Outcome, Reason, Sample},
-    plan::{Applications, CrashKind, Plan, Servers},
+    plan::{Applications, CrashKind, Plan, Servers, SlotSet},
     runtime::{Hosts, Runtime},
     watch::{AgentState, Record},
 };
@@ -217,6 +217,7 @@ impl Apps {
                 ..Datacenter::default()
             });
         }
+        let most_contenders = contenders.iter().map(SlotSet::len).max().unwrap_or(0);
         let contenders =
             (0..).zip(contenders).flat_map(|(id, all)| all.iter().map(move |s| (id, s)));
         Some(Self {
@@ -233,7 +234,7 @@ impl Apps {
             contenders: contenders.collect(),
             dns: DnsMeasures::default(),
             dns_check: DnsCheck::default(),
-            locks: LockMeasures::default(),
+            locks: LockMeasures::new((most_contenders + settings.slots.len()) as usize),
         })
     }
 

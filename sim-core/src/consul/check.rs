@@ -83,7 +83,7 @@ impl Series {
 ///
 /// A recovery is *brief* if it is shorter than the deadline, and shorter than twice the downtime of
 /// the series so far.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Check<K> {
     pub periods: Periods<K>,
     series: BTreeMap<K, Series>,

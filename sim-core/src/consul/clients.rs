@@ -242,6 +242,13 @@ impl Clients {
         self.change(slot, now, |client| (client.state, client.is_last) = (state, is_last));
     }
 
+    /// Stops counting leader outages for a datacenter whose clients are gone.
+    pub fn retire(&mut self, home: usize, now: Time) {
+        if let Some(last) = self.groups[home].last.take() {
+            self.change(last, now, |client| client.is_last = false);
+        }
+    }
+
     /// Records a change of a server in a client's gossip pool.
     pub fn learned(&mut self, slot: Slot, server: Peer) {
         let Some(client) = &mut self.all[slot.index()] else { return };

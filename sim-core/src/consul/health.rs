@@ -3,7 +3,7 @@
 //! Changes only mark the checks as stale. [`Health::refresh`] evaluates them once the agents have
 //! reacted, so routine events such as commits cost nothing.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use wavetank_applications::{
     consul::{self, Event, Peer},
@@ -23,6 +23,7 @@ use crate::{
     observe::ClusterRef,
     outcome::{Outcome, Reason},
     plan::{self, Plan},
+    watch::AgentState,
 };
 
 /// What must be evaluated again.
@@ -41,6 +42,9 @@ pub(super) struct Health {
     datacenters: Arc<[Datacenter]>,
     pub servers: Servers,
     pub clients: Clients,
+    /// The nodes of each datacenter that have started and have not left. They may have crashed.
+    present: Vec<BTreeSet<Slot>>,
+    leaving: BTreeSet<Slot>,
     stale: Stale,
 }
 
@@ -58,6 +62,8 @@ impl Health {
             servers: Servers::new(datacenters, &settings.config, deadlines),
             clients: Clients::new(datacenters, slots, writers, patience, deadlines),
             datacenters: Arc::clone(datacenters),
+            present: vec![BTreeSet::new(); datacenters.len()],
+            leaving: BTreeSet::new(),
             stale: Stale::Nothing,
         }
     }
@@ -73,7 +79,33 @@ impl Health {
                 self.invalidate(Stale::Servers);
             }
         }
+        self.present[home].insert(slot);
         self.clients.started(home, slot, known, now);
+    }
+
+    /// Records that a node has begun to leave gracefully.
+    pub fn leave(&mut self, home: usize, slot: Slot, now: Time) {
+        self.leaving.insert(slot);
+        self.clients.set_state(home, slot, AgentState::Down, now);
+    }
+
+    /// Records that a process has stopped. A datacenter is retired once all of its nodes have left,
+    /// if others remain and none of them writes to it.
+    pub fn stopped(&mut self, home: usize, slot: Slot, now: Time) {
+        self.clients.stopped(home, slot, now);
+        if !(self.leaving.remove(&slot) && self.present[home].remove(&slot)) {
+            return;
+        }
+        let all = self.datacenters.iter().zip(&self.present);
+        let mut remaining = all.filter(|(_, nodes)| !nodes.is_empty()).peekable();
+        if self.present[home].is_empty()
+            && remaining.peek().is_some()
+            && remaining.all(|(other, _)| other.target != home)
+        {
+            self.servers.retire(home, now);
+            self.clients.retire(home, now);
+            self.invalidate(Stale::Servers);
+        }
     }
 
     /// Notes an agent's event if it can change the state of the servers.

@@ -8,12 +8,13 @@ use wavetank_protocol::{Nanos, Time};
 
 use super::{
     apps::{SLACK, Scene, Truth, fail, incident},
+    check::Check,
     measures::{curve, step},
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
-    health::Periods,
+    health::{Failure, Periods},
     metrics::{self, LockCounts, Precondition, family},
     outcome::{Curve, Incident, Outcome, Reason, Sample},
     watch::AgentState,
@@ -79,6 +80,8 @@ pub(super) struct LockMeasures {
     locks: BTreeMap<Key, LockHistory>,
     /// The periods without a working holder.
     vacancies: Periods<Key>,
+    /// The same periods, added up if only brief tenures separate them.
+    check: Check<Key>,
     counts: LockCounts,
     overlap: Nanos,
     /// The number of locks with two holders over time.
@@ -125,7 +128,8 @@ fn overlap(lock: &Lock, since: Time, until: Option<Time>, now: Time) -> Incident
 
 impl LockHistory {
     /// Updates the check: a lock with running contenders has a working holder.
-    fn check(&mut self, Scene { truth, now, .. }: Scene<'_>, key: Key, all: &mut Periods<Key>) {
+    fn check(&mut self, scene: Scene<'_>, key: Key, all: &mut Periods<Key>, sum: &mut Check<Key>) {
+        let Scene { truth, now, .. } = scene;
         let lock = &truth.definitions.locks[usize::from(key.0)];
         let datacenter = &truth.datacenters[usize::from(key.1)];
         let worker = self.tenures.iter().find(|tenure| tenure.failed_at.is_none());
@@ -151,6 +155,12 @@ impl LockHistory {
             };
             fail(all, key, (reason, &running), deadlines, now);
             self.vacant_since = all.open(key).map(|period| period.from);
+            let deadline = all.open(key).map(|period| period.deadline);
+            sum.set(
+                key,
+                deadline.map(|deadline| Failure { reason, deadline, nodes: &running }),
+                now,
+            );
         }
         if let (Some(since), Some(holder)) = (self.vacant_since, previous) {
             self.failed_holders.entry(since).or_insert(holder);
@@ -158,13 +168,20 @@ impl LockHistory {
         if self.worker.is_some() {
             self.vacant_since = None;
             all.set(key, None, now);
+            sum.set(key, None, now);
         } else if running.is_empty() {
             all.suspend(key, now);
+            sum.suspend(key, now);
         }
     }
 }
 
 impl LockMeasures {
+    /// Creates the metrics. A rolling restart may cause up to `handovers` failovers in a row.
+    pub fn new(handovers: usize) -> Self {
+        Self { check: Check::new(handovers), ..Self::default() }
+    }
+
     /// Returns the nodes that act as the holder of one lock, or of any.
     pub fn holders(&self, only: Option<LockId>) -> Vec<Slot> {
         let locks = self.locks.iter().filter(|((id, _), _)| only.is_none_or(|only| only == *id));
@@ -255,7 +272,7 @@ impl LockMeasures {
                 let works = !tenure.is_freed && can_work(truth, lock, tenure.slot);
                 tenure.failed_at = (!works).then(|| tenure.failed_at.unwrap_or(now));
             }
-            own.check(scene, key, &mut self.vacancies);
+            own.check(scene, key, &mut self.vacancies, &mut self.check);
             if own.tenures.iter().filter(|tenure| !tenure.has_stopped).count() < 2 {
                 if let Some(since) = own.overlap_since.take() {
                     self.overlap += now - since;
@@ -278,7 +295,8 @@ impl LockMeasures {
             all => format!("{} in {}", name(id), all[usize::from(home)].name),
         };
         let node = |slot| truth.node(slot).label.clone();
-        self.vacancies.finish(&metrics::LOCKS_CHECK, subject, node, outcome);
+        self.check.periods.finish(&metrics::LOCKS_CHECK, subject, node, outcome);
+        self.vacancies.count_until(Time(outcome.simulated));
 
         let mut failovers = Tally::default();
         for (key, period) in self.vacancies.iter() {

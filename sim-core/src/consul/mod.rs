@@ -439,7 +439,7 @@ impl Agents {
         if let Some(apps) = &mut self.apps {
             apps.stopped(&mut self.runtime, slot, kind, hosts.now());
         }
-        self.health.clients.stopped(self.home(slot), slot, hosts.now());
+        self.health.stopped(self.home(slot), slot, hosts.now());
         let Some(agent) = self.runtime.stop(hosts, slot, kind) else { return };
         if let (Some(storage), Some(directory)) =
             (agent.into_storage(), self.directories.get_mut(&slot))
@@ -484,7 +484,7 @@ impl Agents {
         if let Some(apps) = &mut self.apps {
             apps.set_agent(&self.runtime, slot, AgentState::Down, hosts.now());
         }
-        self.health.clients.set_state(self.home(slot), slot, AgentState::Down, hosts.now());
+        self.health.leave(self.home(slot), slot, hosts.now());
         self.runtime.deliver(hosts, slot, Input::Leave);
     }
 

@@ -75,6 +75,16 @@ impl<'a> State<'a> {
         }
     }
 
+    /// Returns why a server in a leader's configuration does not help it commit. Loss and delay
+    /// show only in their effect: the server gives up on the leader and campaigns.
+    pub fn follower_fault(self, leader: Server<'a>, follower: raft::Server) -> Option<Reason> {
+        self.replication_fault(leader, follower).or_else(|| {
+            let role = self.dial(leader, follower).ok()?.raft.role();
+            let campaigns = (role == Role::Candidate).then_some(Reason::NoContact);
+            campaigns.or((!follower.is_voter).then_some(Reason::NotPromoted))
+        })
+    }
+
     /// Returns the number of voters beyond the quorum, or `None` unless the server leads and can
     /// commit.
     pub fn tolerance(self, server: Server<'a>) -> Option<usize> {
@@ -82,8 +92,10 @@ impl<'a> State<'a> {
             return None;
         }
         let configuration = server.raft.configuration();
-        let works = |voter: &raft::Server| self.replication_fault(server, *voter).is_none();
-        configuration.voters().filter(works).count().checked_sub(configuration.quorum())
+        let (voters, quorum) = (|| configuration.voters(), configuration.quorum());
+        let reached = voters().filter(|voter| self.replication_fault(server, *voter).is_none());
+        let helping = voters().filter(|voter| self.follower_fault(server, *voter).is_none());
+        (reached.count() >= quorum).then(|| helping.count().saturating_sub(quorum))
     }
 
     /// Returns why none of a datacenter's running servers can commit. `expect` is the lowest

@@ -34,7 +34,8 @@ pub(super) struct Outage {
 /// The state of one datacenter's Raft cluster.
 #[derive(Debug, Default)]
 struct Leadership {
-    /// Whether any of its nodes has started. Until then, it needs no leader.
+    /// Whether any of its nodes has started, and it has not been retired. Only then does it need a
+    /// leader.
     has_started: bool,
     /// The latest leader that could commit, and its term.
     leader: Option<(Slot, Term)>,
@@ -55,6 +56,14 @@ impl Leadership {
     fn outages(&self) -> impl Iterator<Item = Outage> {
         let open = self.failure.map(|(_, from)| Outage { from, length: None, has_election: false });
         self.outages.iter().copied().chain(open)
+    }
+
+    /// Ends the outage in progress, if there is one.
+    fn end_outage(&mut self, has_election: bool, now: Time) {
+        if let Some((_, from)) = self.failure.take() {
+            self.outages.push(Outage { from, length: Some(now - from), has_election });
+            self.downtime += now - from;
+        }
     }
 
     /// Returns when an outage began that is found now. Loss and delay can make a leader useless
@@ -98,6 +107,15 @@ impl Servers {
         !std::mem::replace(&mut self.datacenters[home].has_started, true)
     }
 
+    /// Stops checking a datacenter until one of its nodes starts again.
+    pub fn retire(&mut self, home: usize, now: Time) {
+        let cluster = &mut self.datacenters[home];
+        (cluster.has_started, cluster.leader) = (false, None);
+        cluster.end_outage(false, now);
+        self.leader.set(home, None, now);
+        cluster.configuration.0.iter().for_each(|server| self.voters.set(server.id, None, now));
+    }
+
     /// Records that a leader has had no contact with a quorum since a time.
     pub fn lease_expired(&mut self, home: usize, leader: Slot, since: Time) {
         self.datacenters[home].expired = Some((leader, since));
@@ -136,7 +154,7 @@ impl Servers {
         if let Some(latest) = leader.or_else(|| nominal.max_by_key(term)) {
             let new = latest.raft.configuration();
             let old = std::mem::replace(&mut self.datacenters[home].configuration, new.clone());
-            for removed in old.voters().filter(|voter| !new.has_vote(voter.id)) {
+            for removed in old.0.iter().filter(|server| new.get(server.id).is_none()) {
                 self.voters.set(removed.id, None, now);
             }
         }
@@ -147,10 +165,7 @@ impl Servers {
         if let Some(leader) = leader {
             let current = Some((leader.slot, term(&leader)));
             let has_election = std::mem::replace(&mut cluster.leader, current) != current;
-            if let Some((_, from)) = cluster.failure.take() {
-                cluster.outages.push(Outage { from, length: Some(now - from), has_election });
-                cluster.downtime += now - from;
-            }
+            cluster.end_outage(has_election, now);
             self.leader.set(home, None, now);
         } else {
             let reason = state.outage(&running, datacenter.expect, &cluster.configuration);
@@ -170,7 +185,8 @@ impl Servers {
         leader.map(|_| state.gateways(&running, &leaders))
     }
 
-    /// Checks each voter. Without a working leader, a voter fails only for a fault of its own.
+    /// Checks each voter, and each running server that waits for its vote. Without a working
+    /// leader, a server fails only for a fault of its own.
     fn update_voters<'a>(
         &mut self,
         state: State<'a>,
@@ -180,23 +196,26 @@ impl Servers {
     ) {
         let (now, configuration) = (state.hosts.now(), &self.datacenters[home].configuration);
         let fault = |voter| match leader {
-            Some(leader) => state.replication_fault(leader, voter),
+            Some(leader) => state.follower_fault(leader, voter),
             None => state
                 .process_fault(voter.id)
                 .or_else(|| state.isolation(running, Agents::slot_of(voter.id))),
         };
-        let faults: Vec<_> = configuration.voters().map(|voter| (voter.id, fault(voter))).collect();
-        let dead = faults.iter().filter(|(_, fault)| *fault == Some(Reason::DeadVoter)).count();
-        let is_stuck = dead > state.config.removable(faults.len());
-        for (id, fault) in faults {
-            if fault.is_none() && leader.is_none() {
+        let dead = configuration.voters().filter(|v| fault(*v) == Some(Reason::DeadVoter)).count();
+        let is_stuck = dead > state.config.removable(configuration.voters().count());
+        for &server in configuration.0.iter() {
+            let (id, fault) = (server.id, fault(server));
+            let is_gone = !server.is_voter && fault == Some(Reason::DeadVoter);
+            if is_gone || fault.is_none() && leader.is_none() {
                 self.voters.suspend(id, now);
                 continue;
             }
             let nodes = [Agents::slot_of(id)];
             let failure = fault.map(|reason| {
                 let restore = (reason == Reason::Restoring).then_some(state.config.raft);
-                let deadline = self.deadlines.cleanup + restore.map_or(0, |r| r.snapshot_time);
+                let wait = if server.is_voter { 0 } else { state.config.server_stabilization_time };
+                let deadline =
+                    self.deadlines.cleanup + wait + restore.map_or(0, |r| r.snapshot_time);
                 let is_stuck = is_stuck && reason == Reason::DeadVoter;
                 let reason = if is_stuck { Reason::StuckVoter } else { reason };
                 Failure { reason, deadline, nodes: &nodes }

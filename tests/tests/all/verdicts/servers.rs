@@ -7,7 +7,7 @@ use wavetank_sim_core::{
 
 use super::run_case;
 use crate::{
-    common::plan_of,
+    common::{plan, plan_of},
     consul::{assert_within, count, seconds},
 };
 
@@ -166,4 +166,58 @@ fn an_outage_counts_after_all_clients_have_stopped() {
     let run = run(&consul(""), "12s", &["at: 2s, crash: clients", "at: 4s, for: 6s, disk: leader"]);
     assert_eq!(seconds(&run, "writes.outage"), [6.0]);
     assert_within(gauge(&run, "writes.availability").min, 0.25, 0.25);
+}
+
+#[test]
+fn a_new_server_that_gets_no_vote_is_a_problem() {
+    let cluster = "preset: consul-lan, consul: {servers: [s, t], writers: 0}, \
+        groups: [{name: s, nodes: 2}, {name: t, nodes: 1, start: stopped}, {name: c, nodes: 1}]";
+    let join = "at: 12s, join: t-0";
+    assert_eq!(problems(&run(cluster, "2m", &[join])), []);
+    for (fault, reason) in [
+        ("block: {nodes: t-0, port: rpc}", Reason::BlockedRpc),
+        ("delay: {nodes: t-0, latency: 300ms}", Reason::NotPromoted),
+    ] {
+        let run = run(cluster, "2m", &[&format!("at: 1s, {fault}"), join]);
+        assert_eq!(problems(&run), [(VOTERS, reason)]);
+    }
+}
+
+#[test]
+fn a_voter_that_delay_cuts_off_is_a_problem_and_no_spare() {
+    let delay = "at: 1s, delay: {latency: 15s, between: [node-0, [node-1, node-2]]}";
+    let run = run(&consul("writers: 0"), "2m", &[delay]);
+    assert_eq!(problems(&run), [(VOTERS, Reason::NoContact)]);
+    assert_within(gauge(&run, "raft.failure_tolerance").sum, 0.0, 0.15);
+}
+
+#[test]
+fn a_datacenter_that_has_left_needs_no_leader() {
+    let run = |keys: &str, action: &str| {
+        let cluster = format!(
+            "preset: consul-lan, consul: {{servers: [e, w], {keys}}}, groups: [\
+            {{name: e, nodes: 1, labels: {{datacenter: dc1}}}}, \
+            {{name: w, nodes: 1, labels: {{datacenter: dc2}}}}]"
+        );
+        run(&cluster, "100s", &[&format!("at: 1s, {action}: w-0")])
+    };
+    let retired = run("", "leave");
+    assert_eq!(problems(&retired), []);
+    assert_within(gauge(&retired, "writes.availability").min, 1.0, 1.0);
+    assert_eq!(problems(&run("", "crash"))[0], (LEADER, Reason::NoQuorum));
+    assert_eq!(problems(&run("write_to: dc2", "leave"))[0], (LEADER, Reason::NoQuorum));
+}
+
+#[test]
+fn brief_tenures_do_not_hide_a_lock_outage() {
+    let outages = |every: &str| {
+        let scenario = format!(
+            "version: 1\nname: lock\nduration: 8m\ncluster: {{{}}}\n\
+            locks: {{job: {{nodes: [node-4, node-5]}}}}\n\
+            timeline: [{{at: 2s, every: {every}, for: 1s, release-lock: {{lock: job, mode: kill}}}}]",
+            consul("writers: 0")
+        );
+        count(&Simulation::run(&plan(&scenario), 1), "problems.locks")
+    };
+    assert_eq!([outages("4s"), outages("150s")], [1, 0]);
 }

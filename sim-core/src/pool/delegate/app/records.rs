@@ -113,6 +113,14 @@ impl Records {
         let known = self.wrong[slot.index()].get_mut(&key);
         match (known, verdict) {
             (None, Verdict::Right | Verdict::Absent | Verdict::Suspended) => {}
+            // Nearly all errors are updates in transit, which need no span.
+            (Some((error, clock)), Verdict::Right)
+                if clock.spans.is_empty()
+                    && self.carried.is_empty()
+                    && now.saturating_since(error.since) <= error.deadline =>
+            {
+                self.wrong[slot.index()].remove(&key);
+            }
             (Some(_), Verdict::Right) => self.repair(slot, key, now),
             (Some(_), Verdict::Suspended) => self.carry(slot, key, now),
             (None, Verdict::Wrong(new)) => self.begin(slot, key, new),

@@ -131,15 +131,19 @@ impl Deadline {
     }
 
     /// Returns the time within which the parts of a split pool should have merged: the time to
-    /// detect the split, and two reconnect intervals or at least a minute.
-    pub fn split(config: &Config, nodes: u32) -> Nanos {
-        let reconnect = config.serf.map(|serf| serf.reconnect_interval);
-        let rejoin = config.app.map(|app| match app.kind {
-            Kind::Ring => app.rejoin_all_interval,
-            _ => app.rejoin_interval,
+    /// detect the split, and two reconnect intervals or at least a minute. The shortest interval
+    /// counts, because one node can merge the parts.
+    pub fn split(configs: &[Config], nodes: u32) -> Nanos {
+        let intervals = configs.iter().filter_map(|config| {
+            let rejoin = config.app.map(|app| match app.kind {
+                Kind::Ring => app.rejoin_all_interval,
+                _ => app.rejoin_interval,
+            });
+            config.serf.map(|serf| serf.reconnect_interval).or(rejoin)
         });
-        let repair = reconnect.or(rejoin).unwrap_or(0).saturating_mul(2).max(MINUTE);
-        Self::detection(config, nodes).due.saturating_add(repair)
+        let interval = intervals.filter(|&interval| interval > 0).min().unwrap_or(0);
+        let detection = configs.iter().map(|config| Self::detection(config, nodes).due).max();
+        detection.unwrap_or(0).saturating_add(interval.saturating_mul(2).max(MINUTE))
     }
 
     /// Allows two push/pull intervals, and at least a minute, to deliver an overdue message.

@@ -192,6 +192,83 @@ impl<K: Copy + Ord> Periods<K> {
     }
 }
 
+/// A subject's outages that are separated only by brief recoveries.
+#[derive(Clone, Copy, Debug, Default)]
+struct Series {
+    outages: usize,
+    downtime: Nanos,
+    failing_since: Option<Time>,
+    passing_since: Option<Time>,
+}
+
+impl Series {
+    fn count_downtime(&mut self, now: Time) {
+        self.downtime += self.failing_since.take().map_or(0, |since| now.saturating_since(since));
+    }
+}
+
+/// A check that adds up the outages of a subject that flaps.
+///
+/// A recovery is *brief* if it is shorter than the deadline, and shorter than twice the downtime of
+/// the series so far.
+#[derive(Debug)]
+pub struct Check<K> {
+    /// The periods so far. Change them only through the check.
+    pub periods: Periods<K>,
+    series: BTreeMap<K, Series>,
+    /// The number of outages in a series that still count separately, as in a rolling restart.
+    separate: usize,
+}
+
+/// All outages of a series add up.
+impl<K: Copy + Ord> Default for Check<K> {
+    fn default() -> Self {
+        Self::new(0)
+    }
+}
+
+impl<K: Copy + Ord> Check<K> {
+    /// Creates a check in which the first `separate` outages of a series do not add up.
+    pub fn new(separate: usize) -> Self {
+        Self { periods: Periods::default(), series: BTreeMap::new(), separate }
+    }
+
+    /// Records whether the check fails for a subject from `now` on.
+    pub fn set(&mut self, subject: K, failure: Option<Failure<'_>>, now: Time) {
+        let Some(Failure { deadline, .. }) = failure else { return self.pass(subject, now) };
+        let first = Series { outages: 1, ..Series::default() };
+        let series = self.series.entry(subject).or_insert(first);
+        let recovery = series.passing_since.take().map_or(0, |since| now.saturating_since(since));
+        if recovery > deadline.min(2 * series.downtime) {
+            *series = first;
+            self.periods.set(subject, None, now);
+        } else if recovery > 0 {
+            series.outages += 1;
+        }
+        series.failing_since.get_or_insert(now);
+        self.periods.set(subject, failure, now);
+    }
+
+    /// Records that the check does not apply to a subject for now.
+    pub fn suspend(&mut self, subject: K, now: Time) {
+        if let Some(series) = self.series.get_mut(&subject) {
+            series.count_downtime(now);
+            self.periods.suspend(subject, now);
+        }
+    }
+
+    fn pass(&mut self, subject: K, now: Time) {
+        let Some(series) = self.series.get_mut(&subject) else { return };
+        series.count_downtime(now);
+        series.passing_since.get_or_insert(now);
+        if series.outages > self.separate {
+            self.periods.suspend(subject, now);
+        } else {
+            self.periods.set(subject, None, now);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -241,5 +318,22 @@ mod tests {
         let steps = [(0, fail), (8, Pass), (8, fail), (16, Suspend), (50, fail), (58, Pass)];
         assert_eq!(problems(&steps), [(Election, 0, Some(58), 24)]);
         assert_eq!(problems(&[(0, fail), (16, Suspend), (20, Pass), (50, fail), (58, Pass)]), []);
+    }
+
+    /// Returns whether some outages of 10 are a problem, with a deadline of 30.
+    fn is_problem(outages: u64, recovery: Nanos) -> bool {
+        let mut check = Check::new(3);
+        for from in (0..outages).map(|nth| Time(nth * (10 + recovery))) {
+            let failure = Failure { reason: Election, deadline: 30, nodes: &[] };
+            check.set((), Some(failure), from);
+            check.set((), None, from + 10);
+        }
+        check.periods.iter().any(|((), period)| period.is_problem())
+    }
+
+    #[test]
+    fn only_a_long_series_with_brief_recoveries_is_a_problem() {
+        assert!(is_problem(7, 1) && is_problem(7, 20));
+        assert!(!is_problem(6, 1) && !is_problem(100, 21));
     }
 }

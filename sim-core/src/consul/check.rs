@@ -1,16 +1,12 @@
-//! The deadlines of server failures, which the DNS and lock checks also use, and periods that brief
-//! recoveries do not end.
-
-use std::collections::BTreeMap;
+//! The deadlines of server failures, which the DNS and lock checks also use.
 
 use wavetank_applications::consul::{
     AUTOPILOT_INTERVAL, FLOOD_INTERVAL, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, WRITE_INTERVAL,
 };
-use wavetank_protocol::{Nanos, Time};
+use wavetank_protocol::Nanos;
 
 use crate::{
     expectation::Deadline,
-    health::{Failure, Periods},
     plan::{Plan, Servers, Start},
 };
 
@@ -61,96 +57,5 @@ impl Deadlines {
             cleanup: lan.due.max(failover) + 2 * AUTOPILOT_INTERVAL,
             reroute: hang + KEEP_ALIVE_TIMEOUT + servers.config.rpc_hold_timeout + WRITE_INTERVAL,
         }
-    }
-}
-
-/// A subject's outages that are separated only by brief recoveries.
-#[derive(Clone, Copy, Debug, Default)]
-struct Series {
-    outages: usize,
-    downtime: Nanos,
-    failing_since: Option<Time>,
-    passing_since: Option<Time>,
-}
-
-impl Series {
-    fn count_downtime(&mut self, now: Time) {
-        self.downtime += self.failing_since.take().map_or(0, |since| now.saturating_since(since));
-    }
-}
-
-/// A check that adds up the outages of a subject that flaps.
-///
-/// A recovery is *brief* if it is shorter than the deadline, and shorter than twice the downtime of
-/// the series so far.
-#[derive(Debug, Default)]
-pub(super) struct Check<K> {
-    pub periods: Periods<K>,
-    series: BTreeMap<K, Series>,
-    /// The number of outages in a series that still count separately, as in a rolling restart.
-    separate: usize,
-}
-
-impl<K: Copy + Ord> Check<K> {
-    pub fn new(separate: usize) -> Self {
-        Self { periods: Periods::default(), series: BTreeMap::new(), separate }
-    }
-
-    /// Records whether the check fails for a subject from `now` on.
-    pub fn set(&mut self, subject: K, failure: Option<Failure<'_>>, now: Time) {
-        let Some(Failure { deadline, .. }) = failure else { return self.pass(subject, now) };
-        let first = Series { outages: 1, ..Series::default() };
-        let series = self.series.entry(subject).or_insert(first);
-        let recovery = series.passing_since.take().map_or(0, |since| now.saturating_since(since));
-        if recovery > deadline.min(2 * series.downtime) {
-            *series = first;
-            self.periods.set(subject, None, now);
-        } else if recovery > 0 {
-            series.outages += 1;
-        }
-        series.failing_since.get_or_insert(now);
-        self.periods.set(subject, failure, now);
-    }
-
-    /// Records that the check does not apply to a subject for now.
-    pub fn suspend(&mut self, subject: K, now: Time) {
-        if let Some(series) = self.series.get_mut(&subject) {
-            series.count_downtime(now);
-            self.periods.suspend(subject, now);
-        }
-    }
-
-    fn pass(&mut self, subject: K, now: Time) {
-        let Some(series) = self.series.get_mut(&subject) else { return };
-        series.count_downtime(now);
-        series.passing_since.get_or_insert(now);
-        if series.outages > self.separate {
-            self.periods.suspend(subject, now);
-        } else {
-            self.periods.set(subject, None, now);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::outcome::Reason;
-
-    /// Returns whether some outages of 10 are a problem, with a deadline of 30.
-    fn is_problem(outages: u64, recovery: Nanos) -> bool {
-        let mut check = Check::new(3);
-        for from in (0..outages).map(|nth| Time(nth * (10 + recovery))) {
-            let failure = Failure { reason: Reason::Election, deadline: 30, nodes: &[] };
-            check.set((), Some(failure), from);
-            check.set((), None, from + 10);
-        }
-        check.periods.iter().any(|((), period)| period.is_problem())
-    }
-
-    #[test]
-    fn only_a_long_series_with_brief_recoveries_is_a_problem() {
-        assert!(is_problem(7, 1) && is_problem(7, 20));
-        assert!(!is_problem(6, 1) && !is_problem(100, 21));
     }
 }

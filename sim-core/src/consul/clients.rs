@@ -14,7 +14,7 @@ use wavetank_protocol::{Nanos, Time, member::AddressId};
 
 use super::{
     Datacenter,
-    check::{Check, Deadlines},
+    check::Deadlines,
     measures::{curve, step},
     quorum::{Gateways, State},
     servers::Servers,
@@ -22,7 +22,7 @@ use super::{
 use crate::{
     Slot,
     expectation::{self, Excuse, Tally},
-    health::Failure,
+    health::{Check, Failure},
     metrics,
     observe::ClusterRef,
     outcome::{Gauge, Outcome, Reason, Sample},

@@ -8,13 +8,12 @@ use wavetank_protocol::{Nanos, Time};
 
 use super::{
     apps::{SLACK, Scene, Truth, fail, incident},
-    check::Check,
     measures::{curve, step},
 };
 use crate::{
     Slot,
     expectation::{Excuse, State, Tally},
-    health::{Failure, Periods},
+    health::{Check, Failure, Periods},
     metrics::{self, LockCounts, Precondition, family},
     outcome::{Curve, Incident, Outcome, Reason, Sample},
     watch::AgentState,

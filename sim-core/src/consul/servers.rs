@@ -9,13 +9,13 @@ use wavetank_protocol::{Nanos, Time};
 
 use super::{
     Agents, Datacenter,
-    check::{Check, Deadlines},
+    check::Deadlines,
     measures::{curve, step},
     quorum::{Gateways, Server, State},
 };
 use crate::{
     Slot,
-    health::{Failure, Periods},
+    health::{Check, Failure, Periods},
     metrics,
     observe::ClusterRef,
     outcome::{Gauge, Outcome, Reason, Sample},

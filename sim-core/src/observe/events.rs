@@ -73,7 +73,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
             Event::Probed { target, end: ProbeEnd::Stream, .. }
                 if self.levels.processes.is_active(slot) =>
             {
-                self.udp.fell_back(slot, cluster.slot_of[target.index()], cluster);
+                let state = (&self.levels.processes, &self.reachability);
+                self.udp.fell_back(slot, cluster.slot_of[target.index()], cluster, state);
             }
             Event::Health { new, .. } => self.levels.health_changed(slot, now, new),
             Event::Conflict { member, held, .. } => {

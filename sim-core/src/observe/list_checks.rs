@@ -11,7 +11,6 @@ use std::{
 };
 
 use rustc_hash::FxHashMap;
-use wavetank_applications::Config;
 use wavetank_protocol::{NEVER, Nanos, Time, config::RejectReason, member::MemberId};
 
 use super::{
@@ -25,7 +24,7 @@ use super::{
 use crate::{
     Slot,
     expectation::Deadline,
-    health::{Failure, Periods},
+    health::{Check, Failure, Periods},
     metrics,
     outcome::{Outcome, Reason},
     plan::{Cluster, SlotSet},
@@ -71,7 +70,7 @@ pub struct ListChecks {
     detailed: usize,
     members: Periods<MemberId>,
     /// The periods by cluster.
-    splits: Periods<u16>,
+    splits: Check<u16>,
 }
 
 impl ListChecks {
@@ -159,7 +158,7 @@ impl ListChecks {
         // A pending audit sets all clocks, and ignores states that last for only an instant.
         if is_wrong != self.since(member).is_some() && self.next_audit > now {
             self.set_clock(member, is_wrong.then_some(now), now);
-            if !is_wrong && self.splits.open(counts.cluster_of(member)).is_some() {
+            if !is_wrong && self.splits.periods.open(counts.cluster_of(member)).is_some() {
                 self.request_audit(now);
             }
         }
@@ -176,7 +175,7 @@ impl ListChecks {
         self.advance(truth);
         self.audit(truth, cluster.now, true);
         let node_name = |slot| cluster.slot_name(slot);
-        self.splits.finish(&metrics::SPLIT_CHECK, pool_name, node_name, outcome);
+        self.splits.periods.finish(&metrics::SPLIT_CHECK, pool_name, node_name, outcome);
         let member_name = |member| cluster.member_name(member);
         self.members.finish(&metrics::MEMBERS_CHECK, member_name, node_name, outcome);
     }
@@ -213,16 +212,19 @@ impl ListChecks {
         }
     }
 
+    /// Returns whether a cluster is split, and has been for as long as its deadline.
+    fn is_split(&self, home: u16, at: Time) -> bool {
+        let period = self.splits.periods.open(home);
+        period.is_some_and(|p| p.duration() + at.saturating_since(p.until) >= p.deadline)
+    }
+
     /// Updates all clocks and periods as of `at`. A split `is_final` if the run ends with it.
     fn audit(&mut self, truth: Truth<'_>, at: Time, is_final: bool) {
         let Truth { cluster, convergence, reach, .. } = truth;
         let slots = self.pool_size;
-        let longest = |deadline: fn(&Config, u32) -> Nanos| {
-            cluster.configs.iter().map(|config| deadline(config, slots)).max().unwrap_or(0).max(1)
-        };
-        self.split_deadline = longest(Deadline::split);
-        self.member_deadline =
-            longest(|config, n| Deadline::detection(config, n).expires).max(self.split_deadline);
+        self.split_deadline = Deadline::split(cluster.configs, slots);
+        let repairs = cluster.configs.iter().map(|c| Deadline::detection(c, slots).expires);
+        self.member_deadline = repairs.fold(self.split_deadline, Nanos::max);
         let is_right = self.wrong == 0 && convergence.is_converged() && !self.has_hidden();
         let members = (0..if is_right { 0 } else { convergence.member_count() }).map(MemberId);
 
@@ -234,7 +236,7 @@ impl ListChecks {
             let mut since = error.map(|_| self.since(member).unwrap_or(at));
             if let (Some(ListError::Missing), Some(since)) = (error, &mut since) {
                 let home = convergence.cluster_of(member);
-                let is_known = self.splits.open(home).or(self.members.open(member)).is_some();
+                let is_known = self.is_split(home, at) || self.members.open(member).is_some();
                 if at - *since >= self.split_deadline && !is_known {
                     *since = self.witnessed_since(truth, member, *since, &mut witness).min(at);
                 }
@@ -245,15 +247,15 @@ impl ListChecks {
 
         let is_due = |since: Time| is_final || at - since >= self.split_deadline;
         let overdue = missing.iter().filter(|(_, since)| is_due(**since)).map(|(home, _)| *home);
-        let open = self.splits.iter().filter(|(_, period)| period.is_open()).map(|(home, _)| home);
+        let open =
+            self.splits.periods.iter().filter(|(_, period)| period.is_open()).map(|(home, _)| home);
         let partitioned = 0..if reach.has_partitions() { reach.clusters() } else { 0 };
         let (mut healed, mut next) = (Vec::new(), NEVER);
         for home in overdue.chain(open).chain(partitioned).collect::<BTreeSet<u16>>() {
-            let began = self.splits.open(home).map(|period| period.from);
+            let is_open = self.splits.periods.open(home).is_some();
             let Some((reason, nodes)) = self.find_split(truth, home, at) else {
+                healed.extend(self.is_split(home, at).then_some(home));
                 self.splits.set(home, None, at);
-                healed
-                    .extend(began.filter(|began| at - *began > self.split_deadline).map(|_| home));
                 continue;
             };
             // Every change of the network has an audit, so a partition is found when it starts.
@@ -262,12 +264,12 @@ impl ListChecks {
             let own = nodes.iter().filter_map(|slot| self.since(cluster.member(*slot))).min();
             let since = own.or(missing.get(&home).copied()).unwrap_or(at);
             let failure = Some(Failure { reason, deadline: self.split_deadline, nodes: &nodes });
-            if began.is_some() || is_partition {
+            if is_open || is_partition {
                 self.splits.set(home, failure, at);
             } else if is_final || at - since >= self.split_deadline {
                 self.splits.set(home, failure, since);
             }
-            if self.splits.open(home).is_some() {
+            if self.splits.periods.open(home).is_some() {
                 next = next.min(at + self.split_deadline);
             }
         }
@@ -284,9 +286,10 @@ impl ListChecks {
             }
             let dues = [self.split_deadline, self.member_deadline].map(|after| since + after);
             next = dues.into_iter().filter(|due| *due > at).fold(next, Time::min);
-            if dues[1] <= at
-                && self.members.open(member).is_none()
-                && !(is_split && self.splits.open(home).is_some())
+            let is_overdue =
+                dues[1] <= at && !(is_split && self.splits.periods.open(home).is_some());
+            if self.members.open(member).is_none()
+                && (is_overdue || is_final && Self::is_name_shared(truth, member))
             {
                 self.open_period(truth, member, error, since);
             }
@@ -297,6 +300,13 @@ impl ListChecks {
     /// Returns whether an observer's list shows a member as alive or suspect.
     fn lists(cluster: &ClusterRef<'_>, observer: Slot, member: MemberId) -> bool {
         cluster.member_state(observer, member).is_some_and(|state| !state.status.is_dead_or_left())
+    }
+
+    /// Returns whether two active nodes are in conflict over a member's name. No timer ends that.
+    fn is_name_shared(truth: Truth<'_>, member: MemberId) -> bool {
+        let active = truth.processes.active().iter();
+        truth.conflicts.is_open(member)
+            && active.filter(|slot| truth.cluster.member(*slot) == member).count() > 1
     }
 
     /// Iterates over the active nodes of a cluster.

@@ -407,6 +407,11 @@ impl Reachability {
         false
     }
 
+    /// Returns when the current epoch began.
+    pub fn changed_at(&self) -> Time {
+        self.current().from
+    }
+
     /// Returns the current sides.
     pub fn sides(&self) -> &SideMap {
         &self.current().sides

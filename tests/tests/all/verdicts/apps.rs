@@ -72,6 +72,19 @@ fn writes_fail_before_the_heartbeats_of_crashed_instances_expire() {
 }
 
 #[test]
+fn a_ring_whose_nodes_have_all_crashed_has_no_quorum() {
+    for (event, wanted) in [
+        ("at: 10s, crash: all", &["ring, no quorum (open)"][..]),
+        ("at: 10s, restart: {nodes: all, delay: 2m}", &["ring, no quorum"]),
+        ("at: 10s, restart: {nodes: all, delay: 1s}", &[]),
+        ("at: 10s, leave: all", &[]),
+    ] {
+        let outcome = run(RING, "3m", &[event]);
+        assert_eq!(problems(&outcome, &metrics::QUORUM_CHECK), wanted, "{event}");
+    }
+}
+
+#[test]
 fn stopping_the_distributors_does_not_hide_a_lost_quorum() {
     let outcome = run(DISTRIBUTORS, "2m", &["at: 5s, leave: d-0", "at: 20s, crash: [i-0, i-1]"]);
     assert_eq!(problems(&outcome, &metrics::QUORUM_CHECK), ["ring, no quorum (open)"]);
@@ -94,6 +107,7 @@ fn a_restarted_peer_must_get_the_silences_back() {
     for (event, wanted) in [
         ("at: 20s, restart: node-2", &[][..]),
         ("at: 5s, crash: node-0", &[]),
+        ("at: 5900ms, restart: {nodes: all, delay: 1s}", &["silence-1, lost on all peers (open)"]),
         ("at: 20s, restart: {nodes: all, delay: 1s}", &["silence-1, lost on all peers (open)"]),
     ] {
         let outcome = run(PEERS, "30s", &[silence, event]);

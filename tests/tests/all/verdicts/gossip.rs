@@ -158,3 +158,43 @@ fn overlapping_joins_and_updates_are_not_problems() {
         assert_eq!(outcome.problems, [], "{event}");
     }
 }
+
+#[test]
+fn short_splits_add_up_unless_the_pool_recovers_between_them() {
+    let serf = "preset: serf-lan, nodes: 4";
+    let flap = |every| format!("at: 10s, every: {every}, times: 5, for: 40s, partition: node-3");
+    check(serf, "7m", &[&flap("80s")], &["split: gossip pool, partition, node-3"]);
+    check(serf, "15m", &[&flap("4m")], &[]);
+}
+
+#[test]
+fn one_slow_reconnect_interval_does_not_excuse_a_split() {
+    let cluster = "preset: serf-lan, groups: \
+        [{name: a, nodes: 3}, {name: b, nodes: 1, config: {reconnect_interval: 1h}}]";
+    let wanted = ["split: gossip pool, partition, a-2"];
+    check(cluster, "5m", &["at: 10s, for: 3m, partition: a-2"], &wanted);
+}
+
+#[test]
+fn two_nodes_with_one_name_are_a_problem_at_the_end() {
+    let cluster = "groups: [{name: a, nodes: 5}, {name: b, nodes: 1, start: stopped}]";
+    let timeline = ["at: 10s, join: {nodes: b-0, name_of: a-1}"];
+    let outcome = Simulation::run(&plan_of(cluster, "", "30s", &timeline), 1);
+    let found: Vec<_> = outcome.problems.iter().map(|p| (&*p.subject, p.reason)).collect();
+    assert_eq!(found, [("a-1", Reason::NameConflict)]);
+}
+
+#[test]
+fn closed_udp_names_its_node_despite_restarts_and_gaps() {
+    let open = ["udp: gossip pool, UDP blocked, node-5 (open)"];
+    check("nodes: 9", "1m", &["at: 10s, block: {nodes: node-5, direction: out}"], &open);
+    check("nodes: 9", "10s", &["at: 9900ms, block: node-5"], &open);
+    let ended = ["udp: gossip pool, UDP blocked, node-5"];
+    check("nodes: 9", "3m", &["at: 5s, every: 40s, times: 4, for: 25s, block: node-5"], &ended);
+    check("nodes: 9", "1m", &["at: 5s, for: 25s, block: node-5"], &[]);
+    let restarts = "at: 20s, every: 30s, times: 3, restart: {nodes: node-5, delay: 12s}";
+    let plan = plan_of("nodes: 9", "", "2m", &["at: 5s, for: 105s, block: node-5", restarts]);
+    let problems = Simulation::run(&plan, 1).problems;
+    let is_whole = |duration| duration > 90_000_000_000;
+    assert!(problems.iter().any(|p| p.reason == Reason::UdpBlocked && is_whole(p.duration)));
+}

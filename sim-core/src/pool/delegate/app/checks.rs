@@ -46,7 +46,7 @@ struct Silence {
     name: String,
     /// The slot on which it was created.
     slot: Slot,
-    /// When gossip should have delivered it.
+    /// When gossip should have delivered it, or zero once another peer has received it.
     due: Time,
 }
 
@@ -179,6 +179,11 @@ impl Pool<'_> {
         let Some(app) = self.checked_app() else { return };
         match *event {
             Event::Learned { entry, .. } if app.kind == Kind::Alertmanager => {
+                let app = self.checked_app_mut();
+                let silence = app.and_then(|app| app.checks.silences.get_mut(&entry.key));
+                if let Some(silence) = silence.filter(|silence| silence.slot != slot) {
+                    silence.due = Time::ZERO;
+                }
                 self.check_record(slot, entry.key);
             }
             Event::DnsChanged { endpoint, in_dns } => {
@@ -223,7 +228,7 @@ impl Pool<'_> {
         checks.instances.extend(own.map(|(key, id)| (key, Instance { id, slot, has_left })));
         let keys = checks.instances.iter().filter(|(_, instance)| instance.slot == slot);
         let keys: Vec<u32> = keys.map(|(&key, _)| key).collect();
-        let mut has_stopped = false;
+        let (mut has_stopped, mut has_crashed) = (false, false);
         for key in keys {
             // Two processes can share a name, and therefore an instance.
             let runs = |&slot: &Slot| self.app(slot).and_then(App::own_instance) == Some(key);
@@ -234,6 +239,7 @@ impl Pool<'_> {
                 checks.instances.entry(key).and_modify(|instance| instance.slot = host);
             } else {
                 has_stopped |= *checks.gone.entry(key).or_insert(now) == now;
+                has_crashed |= !checks.instances[&key].has_left;
             }
             self.check_subject(key);
         }
@@ -244,6 +250,21 @@ impl Pool<'_> {
             if has_stopped || writers_changed || is_affected {
                 self.check_writer(other);
             }
+        }
+        if has_crashed {
+            self.check_last_crash(slot);
+        }
+    }
+
+    /// Fails the quorum check if a crash on a slot has left no node that could notice the loss.
+    fn check_last_crash(&mut self, slot: Slot) {
+        let serves = |other| self.is_serving(other) && self.is_same_cluster(slot, other);
+        if Slot::all(self.delegates.len()).any(serves) {
+            return;
+        }
+        let (error, now) = (self.no_quorum(slot), self.kernel.now);
+        if let (Some(error), Some(app)) = (error, self.checked_app_mut()) {
+            app.checks.quorum.set(slot, QUORUM, Verdict::Wrong(error), now);
         }
     }
 
@@ -338,9 +359,7 @@ impl Pool<'_> {
         if !self.is_serving(slot) || app.has_stopped_writing() || !quorum_losses.writes(slot) {
             return None;
         }
-        let subject = Subject::Quorum(self.kernel.metrics.reachability.cluster_of(slot));
-        let deadline = self.heartbeat_deadline(slot, config);
-        let error = Error { subject, reason: Reason::NoQuorum, since: self.kernel.now, deadline };
+        let error = self.no_quorum(slot)?;
         if let Some(since) = quorum_losses.lost_since(slot) {
             return Some(Verdict::Wrong(Error { since, ..error }));
         }
@@ -348,13 +367,19 @@ impl Pool<'_> {
         let is_gone = |key| checks.gone.contains_key(&key) && !checks.instances[&key].has_left;
         let (listed, running) = app.running_replicas(&self.world.delegates.app, config, is_gone);
         Some(if listed < required_replicas(config) {
-            let deadline = deadline.max(config.heartbeat_timeout);
+            let deadline = error.deadline.max(config.heartbeat_timeout);
             Verdict::Wrong(Error { reason: Reason::NotSynced, deadline, ..error })
         } else if running < required_replicas(config) {
             Verdict::Wrong(error)
         } else {
             Verdict::Right
         })
+    }
+
+    fn no_quorum(&self, slot: Slot) -> Option<Error> {
+        let subject = Subject::Quorum(self.kernel.metrics.reachability.cluster_of(slot));
+        let deadline = self.heartbeat_deadline(slot, self.config(slot).app.as_ref()?);
+        Some(Error { subject, reason: Reason::NoQuorum, since: self.kernel.now, deadline })
     }
 
     fn instance_verdict(&self, slot: Slot, key: u32, checks: &Checks) -> Option<Verdict> {

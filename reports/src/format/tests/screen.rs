@@ -133,29 +133,29 @@ fn problems_come_first_in_order_of_harm() {
         &with_problems(&wanted),
         &RenderOptions::default(),
         &expect![[r#"
-        two <zones>: 64 nodes, 90s simulated, 3 seeds
+            two <zones>: 64 nodes, 90s simulated, 3 seeds
 
-        Problems               count  runs  worst
-          No working leader        2   2/3  over 45s (run ended)  problems.leader
-            dc1: no quorum (a-01, a-02) at 45s, seed 2
-          WAN false positives      4   1/3                        wan.false_positives
-            a running server was declared dead, seed 3
-          Voter down               1   1/3  30s                   problems.voters
-            dc1: no quorum (a-01, a-02) at 10s, seed 1
+            Problems               count  runs  worst
+              Leader outage            2   2/3  over 45s (run ended)  problems.leader
+                dc1: no quorum (a-01, a-02) at 45s, seed 2
+              WAN false positives      4   1/3                        wan.false_positives
+                a running server was declared dead, seed 3
+              Voter outage             1   1/3  30s                   problems.voters
+                dc1: no quorum (a-01, a-02) at 10s, seed 1
 
-                               median     p99     max
-          First detection        6.5s    6.7s    6.8s  until one node detects a crash
-          Failure detection        9s      9s      9s  until all nodes detect a crash
-          False-positive rate  0 per node-hour (95% CI: at most 71% of runs have any)
-          Hidden (use --full): false positives, bandwidth
+                                   median     p99     max
+              First detection        6.5s    6.7s    6.8s  until one node detects a crash
+              Failure detection        9s      9s      9s  until all nodes detect a crash
+              False-positive rate  0 per node-hour (95% CI: at most 71% of runs have any)
+              Hidden (use --full): false positives, bandwidth
 
-          ✗ problems         count == 0  7  no working leader in seed 2
-          ✗ problems.voters  count == 0  1  no quorum in seed 1
+              ✗ problems         count == 0  7  leader outage in seed 2
+              ✗ problems.voters  count == 0  1  no quorum in seed 1
 
-        Explain seed 2: wavetank explain scenario.yaml --seed 2
-        Report: add --out DIR for an HTML report, or --full for all metrics
-        FAIL: 2 of 2 thresholds failed; worst problem: no working leader
-    "#]],
+            Explain seed 2: wavetank explain scenario.yaml --seed 2
+            Report: add --out DIR for an HTML report, or --full for all metrics
+            FAIL: 2 of 2 thresholds failed: problems.voters; worst problem: leader outage
+        "#]],
     );
 }
 

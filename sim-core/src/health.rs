@@ -47,8 +47,20 @@ pub struct Period {
 struct Phase {
     reason: Reason,
     duration: Nanos,
-    /// The nodes involved at any time, in slot order.
+    /// The nodes involved for more than an instant, in slot order.
     nodes: Vec<Slot>,
+    /// The nodes of the latest failure, until they are added to `nodes`.
+    latest: Vec<Slot>,
+}
+
+impl Phase {
+    fn keep_latest(&mut self) {
+        if !self.latest.is_empty() && self.nodes != self.latest {
+            self.nodes.append(&mut self.latest);
+            self.nodes.sort_unstable();
+            self.nodes.dedup();
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +97,9 @@ impl Period {
     fn enter(&mut self, state: State, now: Time) {
         if let (State::Failing, Some(phase)) = (self.state, self.phases.last_mut()) {
             phase.duration += now.saturating_since(self.until);
+            if now > self.until {
+                phase.keep_latest();
+            }
             self.until = self.until.max(now);
         }
         self.state = state;
@@ -125,13 +140,9 @@ impl<K: Copy + Ord> Periods<K> {
             period.deadline = period.deadline.max(deadline);
         }
         let known = period.phases.iter().position(|phase| phase.reason == reason);
-        let new = Phase { reason, duration: 0, nodes: Vec::new() };
+        let new = Phase { reason, duration: 0, nodes: Vec::new(), latest: Vec::new() };
         let mut phase = known.map_or(new, |index| period.phases.remove(index));
-        if phase.nodes != nodes {
-            phase.nodes.extend_from_slice(nodes);
-            phase.nodes.sort_unstable();
-            phase.nodes.dedup();
-        }
+        nodes.clone_into(&mut phase.latest);
         period.phases.push(phase);
     }
 
@@ -160,7 +171,10 @@ impl<K: Copy + Ord> Periods<K> {
 
     /// Gives the open periods their full length at the end of the run.
     pub fn count_until(&mut self, end: Time) {
-        self.latest.values_mut().for_each(|period| period.enter(period.state, end));
+        for period in self.latest.values_mut() {
+            period.enter(period.state, end);
+            period.phases.iter_mut().filter(|p| p.duration == 0).for_each(Phase::keep_latest);
+        }
     }
 
     /// Ends the run, and adds the check's counter and problems to its outcome.
@@ -305,6 +319,18 @@ mod tests {
         assert_eq!(problems(&[(10, Fail(Election)), (30, Pass), (85, Fail(Election))]), []);
         let steps = [(10, Fail(NoQuorum)), (25, Fail(Election)), (31, Pass)];
         assert_eq!(problems(&steps), [(NoQuorum, 10, Some(31), 21)]);
+    }
+
+    #[test]
+    fn a_node_that_is_involved_for_only_an_instant_is_not_listed() {
+        let mut periods = Periods::default();
+        for (at, slot) in [(10, 0), (10, 1), (50, 2)] {
+            let failure = Failure { reason: NoQuorum, deadline: 20, nodes: &[Slot(slot)] };
+            periods.set((), Some(failure), Time(at));
+        }
+        let mut outcome = Outcome { simulated: 100, ..Outcome::default() };
+        periods.finish(&LEADER_CHECK, |()| String::new(), |slot| slot.to_string(), &mut outcome);
+        assert_eq!(outcome.problems[0].nodes, ["1", "2"]);
     }
 
     #[test]

@@ -5,10 +5,7 @@
 //! clocks, and at the views behind the overdue ones. It runs only when a deadline passes, or after
 //! the set of active nodes or the network has changed.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{NEVER, Nanos, Time, config::RejectReason, member::MemberId};
@@ -370,9 +367,10 @@ impl ListChecks {
         };
         // The most listed node can be in a small part, because a new partition changes no list.
         let first = part_of(center_of(&all)?);
-        let second = center_of(&first.1).filter(|_| first.1.len() >= first.0.len()).map(part_of);
-        let size = |(part, _): &(Vec<Slot>, _)| (part.len(), Reverse(part.iter().min().copied()));
-        let (main, rest) = [first].into_iter().chain(second).max_by_key(size)?;
+        let second = center_of(&first.1).filter(|_| 2 * first.1.len() >= all.len()).map(part_of);
+        let outside =
+            |(part, rest): &(Vec<Slot>, Vec<Slot>)| (rest.len(), part.iter().min().copied());
+        let (main, rest) = [first].into_iter().chain(second).min_by_key(outside)?;
         let center = main[0];
         let partitioned = rest.iter().find(|slot| reach.is_partitioned(center, **slot));
         let outside = *partitioned.or(rest.first())?;

@@ -11,8 +11,8 @@ use wavetank_protocol::time::MILLISECOND;
 use wavetank_reports::{Report, ScenarioInfo};
 use wavetank_sim_core::{
     cluster::Simulation,
-    metrics::PROBLEMS,
-    outcome::{Incident, Outcome, Problem},
+    metrics::{PROBLEMS, STREAMS_FAILED, STUCK_LEAVING},
+    outcome::{Incident, Outcome, Problem, Reason},
 };
 
 use super::case::Case;
@@ -83,6 +83,21 @@ impl Run {
         Self { alarms: failed.map(|t| t.metric).chain(problems).collect(), outcome }
     }
 
+    /// Returns whether all problems of a check are ones that real clusters have without a fault, and
+    /// an independent counter shows their cause. Serf can leave a restarted member in `leaving`, and
+    /// a join's TCP connection can time out.
+    fn is_confirmed(&self, check: &str) -> bool {
+        let occurred =
+            |metric| self.outcome.counters.iter().any(|c| c.metric == metric && c.count > 0);
+        let mut problems = self.outcome.problems.iter().filter(|p| p.metric == check).peekable();
+        problems.peek().is_some()
+            && problems.all(|problem| match problem.reason {
+                Reason::StuckLeaving => occurred(&STUCK_LEAVING),
+                Reason::NeverJoined => occurred(&STREAMS_FAILED),
+                _ => false,
+            })
+    }
+
     /// Describes an alarm, with the reason of its worst problem.
     fn describe(&self, metric: &str) -> String {
         let problem = self.outcome.problems.iter().find(|problem| problem.metric == metric);
@@ -123,7 +138,9 @@ fn violations(case: &Case) -> Checked {
             let lasting = before.outcome.problems.iter();
             let lasting = lasting.filter(|p| p.until.is_none() && p.reason.is_lasting());
             // The workload's containers end when their node is restarted or replaced.
-            let lasting = lasting.filter(|problem| problem.metric != "problems.endpoints");
+            // A restarted ring node forgets unreachable instances, which can restore its quorum.
+            let cured = ["problems.endpoints", "problems.quorum"];
+            let lasting = lasting.filter(|problem| !cured.contains(&problem.metric.as_str()));
             let mut alarms: Vec<&str> = matching.filter(|m| before.alarms.contains(*m)).collect();
             alarms.extend(lasting.map(|problem| problem.metric.as_str()));
             checked.is_exercised = !alarms.is_empty();
@@ -138,7 +155,7 @@ fn violations(case: &Case) -> Checked {
         }
         Property::Quiet | Property::Repaired => {
             let is_real = |m: &str| case.property == Property::Repaired && REAL_HARM.contains(&m);
-            let alarms = run.alarms.iter().filter(|metric| !is_real(metric));
+            let alarms = run.alarms.iter().filter(|m| !is_real(m) && !run.is_confirmed(m));
             violations.extend(alarms.map(|m| format!("{fault}: {}", run.describe(m))));
         }
     }

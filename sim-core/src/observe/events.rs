@@ -19,7 +19,13 @@ impl<M: MeasureSet> MetricsCollector<M> {
     pub fn on_event(&mut self, slot: Slot, event: Event, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
         self.levels.close_bins_until(now);
-        self.advance(cluster);
+        // Other events arrive here only if the run has a watcher, which must not change the result.
+        if matches!(
+            event,
+            Event::StateChanged { .. } | Event::Reaped { .. } | Event::Conflict { .. }
+        ) {
+            self.advance(cluster);
+        }
         match event {
             Event::StateChanged { member, old, new, .. }
                 if self.is_real_member(member, cluster) =>

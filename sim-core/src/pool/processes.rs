@@ -320,6 +320,8 @@ impl Pool<'_> {
 
     /// Sets a node fault. `value` is a service time, a drift or 1. A value of 0 ends the fault.
     pub(crate) fn set_fault(&mut self, slot: Slot, fault: NodeFault, value: i64) {
+        let cluster = cluster_ref!(self);
+        self.kernel.metrics.advance(&cluster);
         match fault {
             NodeFault::Pause if value == 0 => self.thaw(slot),
             NodeFault::Pause => self.freeze(slot),

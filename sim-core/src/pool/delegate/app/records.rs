@@ -158,9 +158,12 @@ impl Records {
         clocks.extend(std::mem::take(&mut self.carried).into_values().filter(Clock::is_overdue));
         let mut periods = merge(&clocks);
         // A period reports its latest reason.
-        open.sort_by_key(|(_, error)| error.reason.is_lasting());
-        for (slot, error) in open {
-            fail(&mut periods, slot, error, end);
+        let kind =
+            |(_, error): &(Slot, Error)| (error.reason.is_lasting(), error.subject, error.reason);
+        open.sort_by_key(kind);
+        for group in open.chunk_by(|a, b| kind(a) == kind(b)) {
+            let nodes: Vec<Slot> = group.iter().map(|(slot, _)| *slot).collect();
+            fail(&mut periods, &nodes, group[0].1, end);
         }
         periods
     }
@@ -228,10 +231,10 @@ impl Records {
     }
 }
 
-/// Records that a check fails because of an error on a slot.
-fn fail(periods: &mut Periods<Subject>, slot: Slot, error: Error, now: Time) {
+/// Records that a check fails because of an error on some nodes.
+fn fail(periods: &mut Periods<Subject>, nodes: &[Slot], error: Error, now: Time) {
     let Error { subject, reason, deadline, .. } = error;
-    periods.set(subject, Some(Failure { reason, deadline, nodes: &[slot] }), now);
+    periods.set(subject, Some(Failure { reason, deadline, nodes }), now);
 }
 
 /// Merges the overlapping clocks of each subject into one period.
@@ -253,20 +256,23 @@ fn merge(clocks: &[Clock]) -> Periods<Subject> {
     }
     edges.sort_by_key(|&(at, edge, span)| (span.error.subject, at, edge));
     let mut periods = Periods::default();
-    let (mut clocks, mut spans) = (0, 0);
+    // `nodes` has the slot of each open span.
+    let (mut clocks, mut nodes) = (0, Vec::new());
     for (at, edge, &Span { slot, error, .. }) in edges {
         match edge {
             Edge::ClockBegins => clocks += 1,
             Edge::SpanBegins => {
-                spans += 1;
-                fail(&mut periods, slot, error, at);
+                nodes.push(slot);
+                fail(&mut periods, &nodes, error, at);
             }
-            Edge::SpanEnds => spans -= 1,
+            Edge::SpanEnds => {
+                _ = nodes.iter().position(|node| *node == slot).map(|i| nodes.swap_remove(i));
+            }
             Edge::ClockEnds => clocks -= 1,
         }
         if clocks == 0 {
             periods.set(error.subject, None, at);
-        } else if spans == 0 {
+        } else if nodes.is_empty() {
             periods.suspend(error.subject, at);
         }
     }

@@ -25,8 +25,9 @@ Use a metric and one of its aggregations in a threshold
 p(N) is any percentile, such as p(99.9) or p99.
 
 The metrics problems.* are health checks on the true state of the cluster. Each
-counts the periods that outlasted the protocol's own time to repair them, or that
-cannot end without an operator. 'problems: count == 0' forbids all problems.
+counts the periods that outlasted the protocol's own time to repair them, or
+that cannot end without an operator. To forbid all problems, use the threshold
+'problems: count == 0'.
 
 Examples:
   wavetank metrics

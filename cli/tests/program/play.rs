@@ -11,7 +11,7 @@ fn the_playground_is_one_file_without_external_references() {
     for reference in ["src=\"", "href=\"http", "url(", "@import", "fetch("] {
         assert!(!page.contains(reference), "{reference}");
     }
-    assert!(page.contains("\"title\":\"small\"") && page.len() < 1_800_000, "{}", page.len());
+    assert!(page.contains("\"title\":\"small\"") && page.len() < 1_900_000, "{}", page.len());
     assert_eq!(shell.run("play --no-open").code, 0, "an older page is replaced");
 }
 

@@ -87,13 +87,17 @@ const ROWS: &[(&str, &Metric, Aggregate, Shown)] = &[
     ("Partition deaths", &metrics::PARTITION_DEATHS, Rate, Shown::Nonzero),
     ("False-positive rate", &metrics::FALSE_POSITIVES, Rate, Shown::Always),
     ("Bandwidth", &metrics::BANDWIDTH_NODE, Mean, Shown::Always),
+    // A short gossip interval sends the same bytes in less time.
+    ("Peak bandwidth", &metrics::BANDWIDTH_PEAK, Mean, Shown::Measured),
+    ("Peak packet rate", &metrics::PACKETS_PEAK, Mean, Shown::Measured),
 ];
 
 /// The title of the scorecard's section. HTML reports show this section first.
 pub const TITLE: &str = crate::document::LEAD_SECTION;
 /// Explains the labels and units of [`table`].
 pub const LEGEND: &str = "Times are medians; a tail is the p99 time to reach all nodes. \
-                          Bandwidth is per node, and /h means per node-hour.";
+                          Traffic is per node, a peak is the busiest second, and /h means per \
+                          node-hour.";
 
 fn rows() -> impl Iterator<Item = (&'static str, Statistic, Shown)> {
     ROWS.iter()

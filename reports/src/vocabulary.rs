@@ -13,6 +13,7 @@ pub fn noun(statistic: &Statistic) -> String {
         (_, Aggregate::Duration) => format!("{} duration", statistic.metric.wording().noun),
         (_, Aggregate::Min) => format!("min {noun}"),
         (MetricKind::Trend, Aggregate::Percentile(p)) if p != MEDIAN => format!("p{p} {noun}"),
+        (MetricKind::Gauge, Aggregate::Max) if noun.starts_with("peak ") => format!("max {noun}"),
         (MetricKind::Gauge, Aggregate::Max) => format!("peak {noun}"),
         _ => noun.to_owned(),
     }

@@ -62,6 +62,10 @@ metrics! {
         "cross-zone bandwidth" "payload bytes sent to other zones per node per second" }
     PACKETS_NODE "packets.node" { Gauge PacketsPerSecond Bandwidth Lower [Mean] [] None Outcome
         "packets" "UDP packets sent per node per second" }
+    BANDWIDTH_PEAK "bandwidth.peak" { Gauge BytesPerSecond Bandwidth Lower [Mean] [] None Outcome
+        "peak bandwidth" "payload bytes sent per node in the cluster's busiest second" }
+    PACKETS_PEAK "packets.peak" { Gauge PacketsPerSecond Bandwidth Lower [Mean] [] None Outcome
+        "peak packet rate" "packets sent per node in the cluster's busiest second" }
     HEALTH_SCORE "health.score" { Gauge Count Probes Lower [Mean] [] None Diagnostic
         "health score" "Lifeguard health score per node, averaged over time (0 is healthy)" }
     QUEUE_DEPTH "queue.depth" { Gauge Count Queues Lower [] [] None Diagnostic

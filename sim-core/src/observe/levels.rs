@@ -3,7 +3,7 @@
 
 use wavetank_protocol::{Nanos, Time, member::Status, prefetch::prefetch, time::SECOND};
 
-use super::process_table::ProcessTable;
+use super::{peaks::Peaks, process_table::ProcessTable};
 use crate::{
     Slot,
     host::Traffic,
@@ -117,6 +117,9 @@ pub struct Levels {
     bin: Nanos,
     /// End of the current bin.
     bin_end: Time,
+    /// The earlier of the ends of the current bin and the current second.
+    next_end: Time,
+    peaks: Peaks,
     /// The values of all curves, for each closed bin.
     points: Vec<[f64; CURVES.len()]>,
     /// Bytes sent in the current bin, by traffic category.
@@ -152,15 +155,25 @@ impl Levels {
         }
     }
 
-    /// Closes the bins that have ended.
+    /// Closes the bins and the second that have ended.
     #[inline]
     pub fn close_bins_until(&mut self, now: Time) {
-        while now >= self.bin_end {
-            self.close_bin();
+        if now >= self.next_end {
+            self.close_ended(now);
         }
     }
 
     #[cold]
+    fn close_ended(&mut self, now: Time) {
+        while now >= self.bin_end {
+            self.close_bin();
+        }
+        if now >= self.peaks.end {
+            self.peaks.close_second(now, self.processes.running().len());
+        }
+        self.next_end = self.bin_end.min(self.peaks.end);
+    }
+
     fn close_bin(&mut self) {
         let running = f64::from(self.processes.running().len().max(1));
         let seconds = self.bin as f64 / SECOND as f64;
@@ -187,6 +200,14 @@ impl Levels {
     pub fn record_sent(&mut self, now: Time, traffic: Traffic, bytes: u64) {
         self.close_bins_until(now);
         self.bytes[traffic as usize] += bytes;
+        self.peaks.bytes += bytes;
+    }
+
+    /// Records a sent packet and its bytes.
+    #[inline]
+    pub fn record_packet(&mut self, now: Time, traffic: Traffic, bytes: u64) {
+        self.record_sent(now, traffic, bytes);
+        self.peaks.packets += 1;
     }
 
     /// Hints that the queue of a slot will change soon.
@@ -219,6 +240,7 @@ impl Levels {
     pub fn started(&mut self, slot: Slot, now: Time) {
         self.close_bins_until(now);
         self.processes.started(slot, now);
+        self.peaks.started(self.processes.running().len());
     }
 
     /// Records that a process stopped. Returns `true` if it had not called leave.
@@ -254,6 +276,7 @@ impl Levels {
         if self.bin_end - self.bin < end {
             self.close_bin();
         }
+        self.peaks.close_second(end, 0);
         self.uptime = self.processes.finish(end);
         self.uptime.iter().copied().map(u128::from).sum()
     }
@@ -263,10 +286,13 @@ impl Levels {
         self.uptime[slot.index()]
     }
 
-    /// Returns the gauges for queue lengths and health scores.
-    pub fn gauges(&self, end: Time) -> [Gauge; 3] {
+    /// Returns the gauges for peak traffic, health scores and queue lengths.
+    pub fn gauges(&self, end: Time) -> [Gauge; 5] {
         let uptime = |slot| self.uptime(slot);
+        let [bandwidth, packets] = self.peaks.gauges();
         [
+            bandwidth,
+            packets,
             gauge(&metrics::HEALTH_SCORE, self.health_scores.means(end, uptime)),
             gauge(&metrics::QUEUE_DEPTH, self.queues.means(end, uptime)),
             gauge(&metrics::QUEUE_DEPTH_MAX, self.queues.maxima(uptime)),
@@ -328,6 +354,27 @@ mod tests {
         levels.record_sent(Time(SECOND + 5), Traffic::Gossip, 1000);
         levels.close_bins_until(Time(2 * SECOND));
         assert_eq!(points(&levels, "bandwidth.gossip"), [(0, 0.0), (SECOND, 1000.0)]);
+    }
+
+    #[test]
+    fn peaks_are_per_second_and_per_running_node_whatever_the_bin() {
+        for bin in [SECOND / 7, 10 * SECOND] {
+            let level = || SlotLevels::new(2, 3 * SECOND);
+            let (queues, health_scores, processes) = (level(), level(), ProcessTable::new(2));
+            let mut levels =
+                Levels { bin, bin_end: Time(bin), processes, queues, health_scores, ..levels() };
+            levels.started(Slot(0), Time::ZERO);
+            levels.started(Slot(1), Time::ZERO);
+            levels.record_packet(Time(5), Traffic::Gossip, 100);
+            levels.record_sent(Time(SECOND - 2), Traffic::PushPull, 900);
+            levels.stopped(Slot(1), Time(SECOND - 1));
+            levels.record_packet(Time(SECOND), Traffic::Probe, 10);
+            // The last second counts although it is incomplete.
+            levels.record_packet(Time(2 * SECOND), Traffic::Probe, 10);
+            levels.record_packet(Time(2 * SECOND + 1), Traffic::Probe, 10);
+            levels.finish(Time(2 * SECOND + 2));
+            assert_eq!(levels.peaks.gauges().map(|g| (g.count, g.sum)), [(1, 500.0), (1, 2.0)]);
+        }
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub(crate) mod levels;
 mod list_checks;
 pub mod measures;
 mod open_changes;
+mod peaks;
 mod process_table;
 pub(crate) mod reachability;
 pub(crate) mod real;
@@ -42,7 +43,7 @@ pub use convergence::ClusterChange;
 use crate::{
     Slot,
     expectation::Deadline,
-    host::{Host, Traffic},
+    host::Host,
     metrics::{self, Counts},
     net::Net,
     outcome::{self, PerformedEntry},
@@ -277,12 +278,6 @@ impl<M: MeasureSet> MetricsCollector<M> {
     #[inline]
     fn is_real_member(&self, member: MemberId, cluster: &ClusterRef<'_>) -> bool {
         self.first_real.is_some() && self.is_real(cluster.slot_of[member.index()])
-    }
-
-    /// Records sent bytes.
-    #[inline]
-    pub fn record_sent(&mut self, now: Time, traffic: Traffic, bytes: u64) {
-        self.levels.record_sent(now, traffic, bytes);
     }
 
     /// Returns the list checks and the state that they read.

@@ -201,7 +201,7 @@ impl Kernel {
         let gossip = words[0] >> 1 & 1 == Purpose::Gossip as u64;
         let traffic = if gossip { Traffic::Gossip } else { Traffic::Probe };
         self.hosts[slot.index()].count_sent(traffic, len.into());
-        self.metrics.record_sent(self.now, traffic, u64::from(len));
+        self.metrics.levels.record_packet(self.now, traffic, u64::from(len));
         self.metrics.counts.bytes_sent += u64::from(len);
         self.send_datagram(slot, to, words);
     }
@@ -388,7 +388,7 @@ impl Kernel {
             StreamKind::Message => Traffic::Gossip,
         };
         self.hosts[slot.index()].count_sent(traffic, len);
-        self.metrics.record_sent(self.now, traffic, len);
+        self.metrics.levels.record_sent(self.now, traffic, len);
         self.metrics.counts.stream_bytes_sent += len;
     }
 

@@ -1,6 +1,9 @@
-//! Per-node gauges for bandwidth, health score and queue length, measured over each node's uptime.
+//! Per-node gauges for bandwidth, health score and queue length, measured over each node's uptime,
+//! and the cluster's peak traffic.
 
 use std::collections::{BTreeMap, BTreeSet};
+
+use wavetank_protocol::time::SECOND;
 
 use super::{Line, MetricFamily, Recount, World};
 
@@ -25,7 +28,25 @@ struct NodeGauges {
 #[derive(Debug, Default)]
 pub struct Gauges {
     nodes: BTreeMap<String, NodeGauges>,
+    /// The cluster's totals, by second of the run.
+    seconds: BTreeMap<u64, Second>,
     now: u64,
+}
+
+/// The traffic of one second, and the most nodes that ran at once in it.
+#[derive(Debug, Default)]
+struct Second {
+    bytes: u64,
+    packets: u64,
+    nodes: usize,
+}
+
+impl Gauges {
+    /// Records that the nodes that are running now ran in a second.
+    fn count_nodes(&mut self, world: &World, index: u64) {
+        let second = self.seconds.entry(index).or_default();
+        second.nodes = second.nodes.max(world.running().count());
+    }
 }
 
 const QUEUES: [(&str, &str, &str); 5] = [
@@ -54,6 +75,9 @@ fn listed(name: &str) -> &'static str {
 impl MetricFamily for Gauges {
     fn advance_to(&mut self, world: &World, time: u64, _recount: &mut Recount) {
         let span = time - self.now;
+        for index in self.now / SECOND..=time / SECOND {
+            self.count_nodes(world, index);
+        }
         self.now = time;
         for (slot, _) in world.running() {
             let level = self.nodes.entry(slot.clone()).or_default();
@@ -68,6 +92,13 @@ impl MetricFamily for Gauges {
     fn line(&mut self, world: &World, line: &Line, recount: &mut Recount) {
         if !line.has("node") {
             return;
+        }
+        if line.is("process", "started") {
+            self.count_nodes(world, line.time / SECOND);
+        } else if matches!(line.kind(), "sent" | "stream") {
+            let second = self.seconds.entry(line.time / SECOND).or_default();
+            second.bytes += line.number("bytes");
+            second.packets += u64::from(line.kind() == "sent");
         }
         let level = self.nodes.entry(line.slot().to_owned()).or_default();
         match line.kind() {
@@ -102,6 +133,13 @@ impl MetricFamily for Gauges {
     fn end(&mut self, world: &World, recount: &mut Recount) {
         let zones = world.nodes.values().filter_map(|node| node.labels.get("zone"));
         let zones = zones.collect::<BTreeSet<_>>().len() > 1;
+        let peak = |sent: fn(&Second) -> u64| {
+            let seconds = self.seconds.values().filter(|second| second.nodes > 0);
+            let most = seconds.map(|s| sent(s) as f64 / s.nodes as f64).reduce(f64::max);
+            Vec::from_iter(most.map(|value| (value, 1.0)))
+        };
+        recount.gauges.insert("bandwidth.peak", peak(|second| second.bytes));
+        recount.gauges.insert("packets.peak", peak(|second| second.packets));
         for level in self.nodes.values().filter(|level| level.ran > 0) {
             recount.exposure += u128::from(level.ran);
             let ran = level.ran as f64;

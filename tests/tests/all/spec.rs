@@ -727,6 +727,18 @@ fn an_abandoned_dial_is_not_counted_as_accepted() {
     assert_eq!(count("memberlist.tcp.accept"), 0);
 }
 
+#[test]
+fn a_short_gossip_interval_raises_the_peak_traffic_of_a_burst() {
+    let peaks = |interval: &str| {
+        let cluster = format!("nodes: 100, config: {{gossip_interval: {interval}}}");
+        let outcome = Simulation::run(&plan_of(&cluster, "", "5s", &["at: 1s, update: all"]), 1);
+        ["bandwidth.peak", "packets.peak"]
+            .map(|name| outcome.gauges.iter().find(|g| g.metric.name == name).unwrap().sum)
+    };
+    let (short, long) = (peaks("50ms"), peaks("200ms"));
+    assert!(short[0] > 2.0 * long[0] && short[1] > 2.0 * long[1], "{short:?}, {long:?}");
+}
+
 /// Cross-zone traffic is defined by node labels. Links may group the nodes differently.
 #[test]
 fn cross_zone_bandwidth_depends_on_labels_not_links() {

@@ -41,6 +41,15 @@ pub struct Truth<'a> {
     pub processes: &'a ProcessTable,
     pub reach: &'a Reachability,
     pub conflicts: &'a Incidents,
+    pub false_positives: &'a Incidents,
+}
+
+/// The nodes outside the main part of a cluster.
+struct Split {
+    reason: Reason,
+    nodes: Vec<Slot>,
+    /// Whether open false positives alone keep these nodes outside.
+    is_false_positive: bool,
 }
 
 /// The state of both checks in one pool.
@@ -215,7 +224,8 @@ impl ListChecks {
         period.is_some_and(|p| p.duration() + at.saturating_since(p.until) >= p.deadline)
     }
 
-    /// Updates all clocks and periods as of `at`. A split `is_final` if the run ends with it.
+    /// Updates all clocks and periods as of `at`. A split `is_final` if the run ends with it. It
+    /// then counts before its deadline, unless it is already reported as false positives.
     fn audit(&mut self, truth: Truth<'_>, at: Time, is_final: bool) {
         let Truth { cluster, convergence, reach, .. } = truth;
         let slots = self.pool_size;
@@ -250,7 +260,8 @@ impl ListChecks {
         let (mut healed, mut next) = (Vec::new(), NEVER);
         for home in overdue.chain(open).chain(partitioned).collect::<BTreeSet<u16>>() {
             let is_open = self.splits.periods.open(home).is_some();
-            let Some((reason, nodes)) = self.find_split(truth, home, at) else {
+            let Some(Split { reason, nodes, is_false_positive }) = self.find_split(truth, home, at)
+            else {
                 healed.extend(self.is_split(home, at).then_some(home));
                 self.splits.set(home, None, at);
                 continue;
@@ -263,7 +274,7 @@ impl ListChecks {
             let failure = Some(Failure { reason, deadline: self.split_deadline, nodes: &nodes });
             if is_open || is_partition {
                 self.splits.set(home, failure, at);
-            } else if is_final || at - since >= self.split_deadline {
+            } else if is_final && !is_false_positive || at - since >= self.split_deadline {
                 self.splits.set(home, failure, since);
             }
             if self.splits.periods.open(home).is_some() {
@@ -341,7 +352,7 @@ impl ListChecks {
 
     /// Returns the nodes outside the main part of a cluster, and why they are. Paused nodes and nodes
     /// that are still in their first join belong to no part, unless they are partitioned.
-    fn find_split(&self, truth: Truth<'_>, home: u16, at: Time) -> Option<(Reason, Vec<Slot>)> {
+    fn find_split(&self, truth: Truth<'_>, home: u16, at: Time) -> Option<Split> {
         let Truth { cluster, convergence, reach, .. } = truth;
         let is_settled = |slot: Slot| {
             let is_new = |since: &Time| at - *since <= cluster.config(slot).tcp_timeout;
@@ -383,7 +394,12 @@ impl ListChecks {
             None if self.joining.contains_key(&outside) => Reason::NeverJoined,
             None => Reason::NotRejoined,
         };
-        Some((reason, rest))
+        let is_mistaken = |observer: Slot, subject: Slot| {
+            truth.false_positives.has_observer(cluster.member(subject), observer)
+        };
+        let is_false_positive = reason == Reason::NotRejoined
+            && rest.iter().all(|&slot| is_mistaken(center, slot) || is_mistaken(slot, center));
+        Some(Split { reason, nodes: rest, is_false_positive })
     }
 
     /// Starts the period of an overdue member. The nodes involved are those with a wrong list.

@@ -286,7 +286,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         cluster: &'a ClusterRef<'a>,
     ) -> (&'a mut ListChecks, Truth<'a>) {
         let Self { lists, convergence, levels, reachability: reach, conflicts, .. } = self;
-        (lists, Truth { cluster, convergence, processes: &levels.processes, reach, conflicts })
+        let (processes, false_positives) = (&levels.processes, &self.false_positives);
+        (lists, Truth { cluster, convergence, processes, reach, conflicts, false_positives })
     }
 
     /// Brings the list checks up to the current time. Call it before any change that they read.

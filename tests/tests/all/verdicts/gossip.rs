@@ -99,6 +99,21 @@ fn a_split_is_a_problem_if_it_is_long_or_lasts_until_the_end() {
 }
 
 #[test]
+fn a_false_positive_at_the_end_is_a_split_only_after_the_deadline() {
+    // The run ends before the node's refutation arrives.
+    let run = |duration, pause| {
+        let pause = format!("at: 1s, for: {pause}, pause: node-3");
+        Simulation::run(&plan_of("nodes: 4", "latency: 100ms", duration, &[&pause]), 1)
+    };
+    let early = run("30s", "28950ms");
+    let is_false_positive = |metric: &str| metric == metrics::FALSE_POSITIVES.name;
+    assert!(early.troubles.iter().any(|t| is_false_positive(&t.metric) && t.until.is_none()));
+    assert_eq!(early.problems, []);
+    let late = problems(&run("120s", "118950ms"));
+    assert!(late.contains(&"split: gossip pool, not rejoined, node-3 (open)".into()), "{late:?}");
+}
+
+#[test]
 fn a_split_names_the_smaller_part_and_ignores_nodes_without_gossip() {
     let first = ["split: gossip pool, partition, node-0 (open)"];
     check("nodes: 4", "1m", &["at: 10s, partition: node-0"], &first);

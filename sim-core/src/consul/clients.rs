@@ -90,6 +90,14 @@ struct Outage {
     has_failed_write: bool,
 }
 
+impl Outage {
+    /// Returns whether a write would have failed, if only the client had been a writer. A write
+    /// fails once its dial times out.
+    fn is_unsampled(&self, client: &Client) -> bool {
+        client.writer.is_none() && self.blocked > KEEP_ALIVE_TIMEOUT && !self.has_failed_write
+    }
+}
+
 #[derive(Debug)]
 struct Client {
     /// A client that is leaving counts as down.
@@ -130,7 +138,7 @@ pub(super) struct Clients {
     writers: Vec<Writer>,
     check: Check<Subject>,
     pub writes: Tally,
-    /// The outages in which a write would have failed, but none did.
+    /// The outages of clients that are not writers in which a write would have failed.
     unsampled: u64,
     /// The total uptime of writers, and the part in outages that only their writes revealed.
     writing_time: Nanos,
@@ -417,10 +425,7 @@ impl Clients {
     fn end_outage(&mut self, slot: Slot) {
         let Some(client) = &mut self.all[slot.index()] else { return };
         let Some(outage) = client.outage.take() else { return };
-        let is_writer = client.writer.is_some();
-        // A write would have failed once its dial timed out.
-        let would_fail = !is_writer && outage.blocked > KEEP_ALIVE_TIMEOUT;
-        self.unsampled += u64::from(would_fail && !outage.has_failed_write);
+        self.unsampled += u64::from(outage.is_unsampled(client));
         if outage.length > WRITE_INTERVAL || outage.has_failed_write {
             self.count_outage(slot, *outage);
         }
@@ -436,9 +441,8 @@ impl Clients {
         *self.changes.entry(from + length).or_default() -= 1;
     }
 
-    /// Ends a client's last outage. Returns its start if it lasts until the end. `is_lost` is whether
-    /// the datacenter that the client writes to cannot get a working leader by itself.
-    fn finish_client(&mut self, slot: Slot, is_lost: bool, now: Time) -> Option<Time> {
+    /// Ends a client's last outage. Returns its start if it lasts until the end.
+    fn finish_client(&mut self, slot: Slot, now: Time) -> Option<Time> {
         self.advance(slot, now);
         let client = self.all[slot.index()].as_mut()?;
         let writer = client.writer.map(|index| &self.writers[index as usize]);
@@ -449,12 +453,7 @@ impl Clients {
             return None;
         }
         let outage = *client.outage.take()?;
-        let would_fail = match client.access {
-            Access::Open => false,
-            Access::NoLeader => is_lost && writer.is_some(),
-            Access::Blocked(reason) => reason.is_lasting() || outage.blocked > KEEP_ALIVE_TIMEOUT,
-        };
-        self.unsampled += u64::from(would_fail && !outage.has_failed_write);
+        self.unsampled += u64::from(outage.is_unsampled(client));
         self.count_outage(slot, outage);
         Some(outage.from)
     }
@@ -470,12 +469,9 @@ impl Clients {
         // The outage that is still open, preferring a writer's, which a trace can explain.
         let mut open: Option<(bool, Time, Slot)> = None;
         for datacenter in datacenters {
-            // Writes to a slow disk may still succeed.
-            let failure = servers.failure(datacenter.target);
-            let is_lost = failure.is_some_and(|r| r.is_lasting() && r != Reason::SlowDisk);
             for slot in datacenter.clients.iter() {
                 let is_silent = !self.is_writer(slot);
-                let own = self.finish_client(slot, is_lost, cluster.now);
+                let own = self.finish_client(slot, cluster.now);
                 open = open.into_iter().chain(own.map(|from| (is_silent, from, slot))).min();
             }
         }

@@ -41,7 +41,7 @@ impl Agents {
     pub fn wan_outcome(plan: &Plan, mut wan: Outcome) -> Outcome {
         if plan.cluster.datacenters.len() < 2 {
             wan.problems.clear();
-            wan.counters.retain(|counter| !CHECKS.contains(&counter.metric));
+            wan.counters.retain(|counter| !counter.metric.is_problem());
         }
         wan
     }

@@ -37,7 +37,7 @@ metrics! {
     WAN_BANDWIDTH "wan.bandwidth" { Gauge BytesPerSecond Bandwidth Lower [] [] None Diagnostic
         "WAN bandwidth" "payload bytes sent per server per second in the WAN pool" }
     WAN_FALSE_POSITIVES "wan.false_positives" {
-        Counter(Total) Count WanFalsePositives Lower [Count] [] None
+        Counter(Total) Count WanFalsePositives Lower [Count] [] Some(SeparateClusters)
         Problem(Unlisted "WAN false positives" "WAN false positive"
             "a running server was declared dead")
         "WAN false positives" "running, reachable servers that were declared dead in the WAN pool" }

@@ -48,7 +48,8 @@ impl Precondition {
                 "no node stopped, or none is left; add a `crash` or `leave` of some nodes"
             }
             Self::SeparateClusters => {
-                "there is only one cluster; give the groups different `service` labels"
+                "there is only one cluster; give the groups different `service` or \
+                 `datacenter` labels"
             }
             Self::KeyOperation => "no key operation ran; add a `rotate-key`",
             Self::SilencedAlert => {

@@ -96,6 +96,20 @@ fn a_fatal_fault_counts_a_second_before_the_end() {
 }
 
 #[test]
+fn a_write_that_still_hangs_at_the_end_has_not_failed() {
+    let run = run(&consul(""), "5s", &["at: 4s, disk: leader"]);
+    assert_eq!(seconds(&run, "writes.outage"), [f64::INFINITY]);
+    assert_eq!(count(&run, "writes.failed"), 0);
+}
+
+#[test]
+fn the_wan_pool_of_a_single_datacenter_does_not_repeat_a_false_positive() {
+    let run = run(&consul("writers: 0"), "70s", &["at: 1s, for: 60s, pause: node-2"]);
+    assert_eq!(count(&run, "false_positives.episodes"), 1);
+    assert!(run.counters.iter().all(|counter| counter.metric.name != "wan.false_positives"));
+}
+
+#[test]
 fn an_election_at_the_end_does_not_hide_blocked_nodes() {
     let blocks =
         ["at: 1s, block: {nodes: leader, port: rpc}", "at: 1s, block: {nodes: node-5, port: rpc}"];

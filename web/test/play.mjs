@@ -156,7 +156,8 @@ export default async function play(open) {
   await seek(40);
   await page.evaluate("document.querySelector('[aria-label=Node]').value = 'leader'");
   await after(() => press("Crash"));
-  check("crashing the second leader loses the majority", /at: 40s, crash: \{nodes: leader\}/.test(await scenario()) && /never recover/.test((await texts("h1"))[0]));
+  const [headline] = await texts("h1");
+  check("crashing the second leader loses the majority", /at: 40s, crash: \{nodes: leader\}/.test(await scenario()) && /^Leader outage in all 20 runs.*no quorum.*run ended/.test(headline), headline);
   await agrees("after a second leader crash");
 
   // Crash a node using only the keyboard.
@@ -196,6 +197,6 @@ export default async function play(open) {
   // The width of a phone's layout grows with its content, so use a desktop window.
   await narrow.ask("Emulation.setDeviceMetricsOverride", { width: 100, height: 600, deviceScaleFactor: 1, mobile: false });
   await narrow.until(READY_MARK);
-  check("a window 100px wide shows the results", await narrow.evaluate("document.querySelector('#runs .never') !== null"));
+  check("a window 100px wide shows the results", await narrow.evaluate("document.querySelectorAll('#runs circle').length === 20"));
   await narrow.close();
 }

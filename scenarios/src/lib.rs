@@ -45,7 +45,7 @@ pub use files::files_in;
 pub use go_names::canonical_key;
 pub use lower::{
     cluster::MAX_NODES,
-    fuzz::{Fault, FuzzBounds, Property},
+    fuzz::{Fault, FuzzBounds, Property, Targets},
 };
 pub use overrides::{Overrides, server_setting, server_setting_maximum};
 pub use problem::{Problem, Problems, Severity, SourceMap, SourceSpan};

@@ -135,7 +135,9 @@ pub(crate) fn path_parts(path: &str) -> Result<Vec<(&str, usize)>, Range<usize>>
             index_start += index.len();
         }
         start += piece.len() + 1;
-        if parts == [("thresholds", 0)] && start < path.len() {
+        let is_thresholds =
+            matches!(parts[..], [("thresholds", _)] | [("fuzz", _), ("thresholds", _)]);
+        if is_thresholds && start < path.len() {
             parts.push((&path[start..], start));
             break;
         }

@@ -64,6 +64,7 @@ pub mod heap;
 mod memory;
 pub mod operator;
 pub mod output_folder;
+mod recovery;
 pub mod replay;
 mod report;
 mod run;

@@ -13,7 +13,7 @@ use wavetank_scenarios::Property;
 use wavetank_sim_core::outcome::Unit;
 
 use crate::{
-    Error, Scenario, replay,
+    Error, Scenario, recovery, replay,
     run::{FinishedRun, Options},
     scenario::scenario_info,
     study::{Job, Store, run_or_load},
@@ -155,11 +155,32 @@ impl ScenarioReport {
     /// # Panics
     ///
     /// Panics if the property is violated, with a message like that of [`Self::assert_passed`].
+    /// Also panics for [`Property::NoExtraPushPull`], which only `fuzz` can check because it takes
+    /// runs of the default settings.
     #[track_caller]
     pub fn assert_property(&self, property: Property) {
-        let (_, metric, expression) = property.threshold();
-        if self.view(metric).why_no_data().is_none() {
-            self.assert(metric.name, expression);
+        match property.threshold() {
+            Some((metric, _)) if self.view(metric).why_no_data().is_some() => {}
+            Some((metric, expression)) => self.assert(metric.name, expression),
+            None if property == Property::Recovers => self.assert_recovers(),
+            None => panic!("use `fuzz::fuzz` to check {property:?}"),
+        }
+    }
+
+    /// Asserts that every health check passes again within its deadline after the timeline's last
+    /// fault.
+    ///
+    /// # Panics
+    ///
+    /// Panics if a check does not, or if the report has no scenario file.
+    #[track_caller]
+    pub fn assert_recovers(&self) {
+        let checked = Scenario::raw("scenario", &self.file).check().expect("the report's scenario");
+        let horizon = checked.plan.duration.saturating_sub(checked.fuzz.settle);
+        let quiet = recovery::faults_end(&checked.plan, horizon);
+        if let Some(overdue) = recovery::overdue(self, quiet, &checked.fuzz) {
+            let verdict = self.verdict(&overdue.threshold());
+            panic!("{}\n{}", overdue.describe().join("\n"), self.reproduction(&[&verdict], 1));
         }
     }
 

@@ -6,8 +6,8 @@ use std::{
 };
 
 use wavetank::{
-    Options, Scenario,
-    fuzz::{self, FuzzProgress, FuzzRequest, FuzzResult},
+    Options, Plan, Scenario,
+    fuzz::{self, Check, Counterexample, FuzzProgress, FuzzRequest, FuzzResult},
     output_folder::{contains, write_atomically},
     reports::{
         answers::next_steps::Step,
@@ -15,6 +15,8 @@ use wavetank::{
         terminal::{TextPage, style},
         units::plural,
     },
+    scenarios::full_path,
+    sim_core::threshold::Threshold,
 };
 
 use crate::{
@@ -36,13 +38,17 @@ const MARKER: &str = "# A minimal failing scenario from `wavetank fuzz`.";
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Each case adds random faults to the scenario, within the bounds of its `fuzz`
-section, and then lets the cluster settle. It must meet the scenario's
-thresholds and converge. The first failure is shrunk to a minimal scenario file.
-The same --seed gives the same cases.
+section. After the faults stop, every health check must pass again within its
+deadline. Updates must also not need push/pull sync more often than with the
+product's defaults. The first failure is shrunk to a minimal scenario file.
+
+The scenario's `thresholds` do not apply. Each case must meet those in
+`fuzz.thresholds` and --require. The same --seed gives the same cases.
 
 Examples:
   wavetank fuzz my.yaml
   wavetank fuzz my.yaml --time 2m --seed 7 --junit fuzz.xml
+  wavetank fuzz my.yaml --set 'fuzz.extra_faults=[readdress]'
   wavetank fuzz --preset serf-lan --nodes 20 --set 'fuzz.faults=[crash,loss]'
 
 Exit codes:
@@ -97,6 +103,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let mut warnings = checked.warnings.clone();
     warnings.0.retain(|warning| !warning.message.contains("no timeline event produces samples"));
     screen.problems(&warnings);
+    let required =
+        args.source.require.iter().map(|(metric, limit)| Threshold::parse(metric, limit));
+    let thresholds = required.collect::<Result<Vec<_>, _>>().map_err(Failure::Usage)?;
+    let applies = |own| thresholds.contains(own) || checked.fuzz.thresholds.contains(own);
+    let ignored = checked.thresholds.iter().filter(|own| !applies(own)).count();
     let name = &checked.plan.name;
     let out =
         args.out.clone().unwrap_or_else(|| format!("{}-failure.yaml", safe_name(name)).into());
@@ -121,7 +132,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     };
     let options =
         Options { threads: jobs, progress: None, stop: Some(interrupt::listen()), memory };
-    let result = fuzz::fuzz(&FuzzRequest { base, cases }, options, &out_of_time, &show);
+    let result = fuzz::fuzz(&FuzzRequest { base, thresholds, cases }, options, &out_of_time, &show);
     drop(bar);
     let result = result?;
 
@@ -136,7 +147,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let mut files = files.into_iter().flatten();
     let written = files.try_for_each(|(path, text)| write_atomically(path, text.as_bytes()));
     screen.print(&match args.format {
-        Format::Text => text(name, checked.plan.seed, &result, &out, screen),
+        Format::Text => text(&checked.plan, ignored, &result, &out, screen),
         Format::Junit => junit.clone(),
     })?;
     written?;
@@ -148,56 +159,117 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 }
 
 fn junit(name: &str, result: &FuzzResult, scenario: &str) -> String {
-    let checks = result.checks.iter().map(|check| (check.name.clone(), result.problem(check)));
+    let checks = result.checks.iter().enumerate();
+    let checks = checks.map(|(i, check)| (check.name.clone(), result.problem(i)));
     junit_checks(&format!("{name}.fuzz"), &checks.collect::<Vec<_>>(), scenario)
 }
 
-fn text(name: &str, seed: u64, result: &FuzzResult, out: &Path, screen: &Screen) -> String {
+/// Formats the result. `ignored` is the number of the scenario's thresholds that did not apply.
+fn text(plan: &Plan, ignored: usize, result: &FuzzResult, out: &Path, screen: &Screen) -> String {
     let mut page = TextPage::new(screen.width, screen.color);
     let cases = plural(result.cases, "case");
-    page.paragraph(0, style::BOLD, &format!("{name}: {cases}, seed {seed}"));
+    let ran = if result.cases == 0 { "no random faults" } else { &cases };
+    page.paragraph(0, style::BOLD, &format!("{}: {ran}, seed {}", plan.name, plan.seed));
     page.line("");
-    for check in &result.checks {
-        let (code, text) = match result.problem(check) {
+    if let Some(failure) = &result.failure {
+        finding(&mut page, failure, result.cases);
+        page.line("");
+    }
+    for (i, check) in result.checks.iter().enumerate() {
+        let (code, text) = match result.problem(i) {
+            Some(_) if result.failure.is_some() => (style::RED, format!("✗ {}", check.name)),
             Some(problem) => (style::RED, format!("✗ {}: {problem}", check.name)),
-            None if check.cases == 0 => (style::FAINT, format!("· {}: no data yet", check.name)),
-            None => (style::NONE, format!("✓ {} ({})", check.name, plural(check.cases, "case"))),
+            None if check.has_data() => {
+                (style::NONE, format!("✓ {} ({})", check.name, data(check)))
+            }
+            None => (style::FAINT, format!("· {}: no data yet", check.name)),
         };
         page.paragraph(2, code, &text);
     }
     page.line("");
+    if result.stuck_leaving > 0 && result.failure.is_none() {
+        let text = format!(
+            "Note: a known Serf bug left a running member marked `leaving` in {}. To fail on it, \
+             add --require stuck_leaving:count==0.",
+            plural(result.stuck_leaving, "case")
+        );
+        page.paragraph(0, style::NONE, &text);
+    }
+    if ignored > 0 {
+        let thresholds = plural(ignored, "threshold");
+        let text = format!("Ignored the scenario's {thresholds}. Only `fuzz.thresholds` apply.");
+        page.paragraph(0, style::NONE, &text);
+    }
     let verdict = if let Some(failure) = &result.failure {
+        next_steps(&mut page, failure, out);
         let faults = plural(failure.faults.len(), "fault");
-        if failure.faults.is_empty() {
-            page.line("The scenario fails without any added fault.");
-        } else if failure.original_faults == failure.faults.len() {
-            page.line(&format!("Minimal schedule ({faults}):"));
-        } else {
-            page.line(&format!(
-                "Shrunk from {} to {faults}:",
-                plural(failure.original_faults, "fault")
-            ));
-        }
-        failure
-            .faults
-            .iter()
-            .for_each(|fault| page.paragraph(2, style::NONE, &format!("- {fault}")));
-        page.line("");
-        let command = ["wavetank", "run", &out.display().to_string()].map(str::to_owned).to_vec();
-        for line in page.step(&Step { why: "Reproduce:".to_owned(), command }) {
-            page.line(&line);
-        }
-        (
-            style::BOLD_RED,
-            format!("FAIL: case {} failed; the minimal scenario has {faults}", result.cases),
-        )
+        let text = match result.cases {
+            0 => "FAIL: gossip misses more updates than with the defaults".to_owned(),
+            case => format!("FAIL: case {case} failed; the minimal scenario has {faults}"),
+        };
+        (style::BOLD_RED, text)
     } else if result.stopped {
         (style::BOLD, format!("INTERRUPTED: no failure in {cases}"))
-    } else if result.passed() {
-        (style::BOLD_GREEN, format!("PASS: no failure in {cases}"))
-    } else {
+    } else if !result.passed() {
         (style::BOLD_RED, format!("FAIL: a check had no data in {cases}"))
+    } else if result.cases == 0 {
+        (style::BOLD_GREEN, "PASS: no failure".to_owned())
+    } else {
+        (style::BOLD_GREEN, format!("PASS: no failure in {cases}"))
     };
     page.paragraph(0, verdict.0, &verdict.1);
     page.out
+}
+
+/// Describes the data on which a check passed.
+fn data(check: &Check) -> String {
+    let cases = (check.cases > 0).then(|| plural(check.cases, "case"));
+    cases.into_iter().chain(check.comparison.clone()).collect::<Vec<_>>().join(", ")
+}
+
+/// Adds what is wrong, and the faults that cause it.
+fn finding(page: &mut TextPage, failure: &Counterexample, cases: u64) {
+    for (i, line) in failure.finding.iter().enumerate() {
+        let (indent, code) = if i == 0 { (0, style::BOLD_RED) } else { (2, style::NONE) };
+        page.paragraph(indent, code, line);
+    }
+    if cases == 0 {
+        return;
+    }
+    let faults = plural(failure.faults.len(), "fault");
+    page.line("");
+    if failure.faults.is_empty() {
+        page.line("The scenario fails without any added fault.");
+    } else if failure.original_faults == failure.faults.len() {
+        page.line(&format!("Minimal schedule ({faults}):"));
+    } else {
+        page.line(&format!(
+            "Shrunk from {} to {faults}:",
+            plural(failure.original_faults, "fault")
+        ));
+    }
+    for fault in &failure.faults {
+        page.paragraph(2, style::NONE, &format!("- {fault}"));
+    }
+}
+
+/// Adds the fix, and the commands that show the failure and the fix.
+fn next_steps(page: &mut TextPage, failure: &Counterexample, out: &Path) {
+    let run = ["wavetank", "run", &out.display().to_string()].map(str::to_owned).to_vec();
+    let mut steps = vec![Step { why: "Reproduce:".to_owned(), command: run.clone() }];
+    if let Some(fix) = &failure.fix {
+        page.paragraph(0, style::NONE, &format!("Fix: {}", fix.advice));
+        let options = fix.settings.iter().flat_map(|(path, value)| {
+            let short = path.rsplit('.').next().filter(|short| full_path(short) == *path);
+            ["--set".to_owned(), format!("{}={value}", short.unwrap_or(path))]
+        });
+        let command = run.into_iter().chain(options).collect();
+        let step = Step { why: "Try the fix:".to_owned(), command };
+        steps.extend((!fix.settings.is_empty()).then_some(step));
+    }
+    for step in &steps {
+        for line in page.step(step) {
+            page.line(&line);
+        }
+    }
 }

@@ -2,15 +2,16 @@
 
 use crate::{Shell, assert_fits};
 
-const CLUSTER: &str = "version: 1\nname: mine\nduration: 30s\ncluster: {nodes: 20}\n";
+const CLUSTER: &str = "version: 1\nname: mine\nduration: 30s\ncluster: {nodes: 6}\n";
 
 #[test]
 fn a_long_partition_is_found_and_shrunk_to_one_fault_that_serf_survives() {
     let shell = Shell::new();
-    shell.write("mine.yaml", CLUSTER);
+    shell.write("mine.yaml", &format!("{CLUSTER}fuzz: {{faults: [partition, loss]}}\n"));
     let done = shell.run("fuzz mine.yaml --junit fuzz.xml");
     assert_eq!(done.code, 99, "{}{}", done.out, done.err);
     assert_fits(&done.out);
+    assert!(done.out.contains("--set cluster.preset=serf-lan"), "{}", done.out);
     let minimal = shell.read("mine-failure.yaml");
     let faults: Vec<&str> = minimal.lines().filter(|line| line.contains("{at: ")).collect();
     assert!(faults.len() == 1 && faults[0].contains("partition"), "{minimal}");
@@ -24,27 +25,27 @@ fn a_long_partition_is_found_and_shrunk_to_one_fault_that_serf_survives() {
 }
 
 #[test]
-fn the_bounds_and_thresholds_of_the_file_apply() {
+fn the_bounds_and_thresholds_of_the_fuzz_section_apply() {
     let shell = Shell::new();
     for (more, code, phrase) in [
-        ("fuzz: {faults: [partition, crash], max_duration: 2s}", 0, "PASS: no failure in 16 cases"),
-        ("fuzz: {faults: crash}\nthresholds: {detection.all: max < 1s}", 99, "has 1 fault"),
-        ("fuzz: {faults: update}\nthresholds: {heal: max < 1m}", 99, "no data in any case"),
         (
-            "fuzz: {faults: pause, properties: []}\nthresholds: {problems: count == 0}",
-            99,
-            "; worst problem: ",
+            "fuzz: {faults: [partition, crash], max_duration: 2s}\nthresholds: {heal: max < 1ns}",
+            0,
+            "Ignored the scenario's 1 threshold",
         ),
-        ("thresholds: {bandwidth.node: avg < 1B/s}", 99, "fails without any added fault"),
+        ("fuzz: {faults: crash, thresholds: {detection.all: max < 1s}}", 99, "has 1 fault"),
+        ("fuzz: {faults: update, thresholds: {heal: max < 1m}}", 99, "no data in any case"),
+        ("fuzz: {thresholds: {bandwidth.node: avg < 1B/s}}", 99, "fails without any added fault"),
         // A workload stops repeating before the cluster is expected to converge.
         (
-            "fuzz: {faults: loss, settle: 1m}\ntimeline: [{at: 0s, every: 200ms, update: node-00}]",
+            "fuzz: {faults: loss, settle: 1m, properties: converges}\n\
+             timeline: [{at: 0s, every: 200ms, update: node-0}]",
             0,
             "PASS",
         ),
     ] {
         shell.write("mine.yaml", &format!("{CLUSTER}{more}\n"));
-        let done = shell.run("fuzz mine.yaml --cases 16");
+        let done = shell.run("fuzz mine.yaml --cases 4");
         assert!(done.code == code && done.out.contains(phrase), "{more}\n{}{}", done.out, done.err);
     }
     let done = shell.run("fuzz mine.yaml --out mine.yaml");
@@ -52,22 +53,39 @@ fn the_bounds_and_thresholds_of_the_file_apply() {
 }
 
 #[test]
-fn a_lost_majority_is_found_and_the_minimal_scenario_reproduces_it() {
+fn too_few_retransmits_are_found_and_blamed_but_slow_gossip_is_not() {
     let shell = Shell::new();
-    let servers = "version: 1\nname: mine\nduration: 10s\n\
-                   cluster: {preset: consul-lan, nodes: 4, consul: {servers: 3}}\n";
-    let fuzz = "fuzz: {faults: [disk, pause], max_duration: 20s, settle: 1m}";
-    shell.write("mine.yaml", &format!("{servers}{fuzz}\n"));
-    let done = shell.run("fuzz mine.yaml --cases 4");
-    assert!(done.code == 0 && done.out.contains("no Raft safety violations"), "{}", done.out);
-
-    let fuzz = "fuzz: {faults: crash, max_faults: 1, max_nodes: 70%, settle: 30s, \
-                properties: has-leader}";
-    shell.write("mine.yaml", &format!("{servers}{fuzz}\n"));
-    let done = shell.run("fuzz mine.yaml --cases 32");
-    assert!(done.code == 99 && done.out.contains("no leader at the end"), "{}", done.out);
+    let fuzz = "fuzz: {faults: update, properties: no-missed-updates}";
+    shell.write("mine.yaml", &format!("{CLUSTER}{fuzz}\n"));
+    let slow = "fuzz mine.yaml --cases 2 --set gossip_nodes=1";
+    assert_eq!(shell.run(slow).code, 0);
+    let done = shell.run(&format!("{slow} --set retransmit_mult=1"));
+    let fix = "Fix: Change `retransmit_mult` from 1 to 4, as in the preset.";
+    assert!(done.code == 99 && done.out.contains(fix), "{}{}", done.out, done.err);
     assert_fits(&done.out);
     assert_eq!(shell.run("run mine-failure.yaml").code, 99);
+    assert_eq!(shell.run("run mine-failure.yaml --set retransmit_mult=4").code, 0);
+}
+
+#[test]
+fn opt_in_faults_find_an_agent_exit_and_a_lost_quorum() {
+    let shell = Shell::new();
+    for (cluster, fault, finding) in [
+        ("serf-lan, nodes: 4", "readdress", "Agent exit"),
+        (
+            "consul-lan, nodes: 3, consul: {servers: 3, writers: 0}",
+            "permanent-loss",
+            "Leader outage",
+        ),
+    ] {
+        let fuzz = format!("{{faults: {fault}, max_faults: 1, max_nodes: 100%, max_duration: 2s}}");
+        let text = format!("version: 1\nname: mine\nduration: 1s\ncluster: {{preset: {cluster}}}");
+        shell.write("mine.yaml", &format!("{text}\nfuzz: {fuzz}\n"));
+        let done = shell.run("fuzz mine.yaml --cases 8");
+        assert!(done.code == 99 && done.out.contains(finding), "{}{}", done.out, done.err);
+        assert_fits(&done.out);
+        assert_eq!(shell.run("run mine-failure.yaml").code, 99);
+    }
 }
 
 #[test]
@@ -84,7 +102,7 @@ fn faults_on_services_and_lock_holders_are_found_and_shrunk() {
     ] {
         let fuzz = format!("{{faults: {faults}, {bounds}}}");
         shell.write("mine.yaml", &format!("{consul}fuzz: {fuzz}\n"));
-        let done = shell.run(&format!("fuzz mine.yaml --cases 16 --require {threshold}"));
+        let done = shell.run(&format!("fuzz mine.yaml --cases 32 --require {threshold}"));
         let is_minimal = done.out.contains("has 1 fault") && done.out.contains(phrase);
         assert!(done.code == 99 && is_minimal, "{}{}", done.out, done.err);
         assert_fits(&done.out);

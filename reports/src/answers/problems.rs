@@ -95,7 +95,8 @@ impl ProblemKind<'_> {
         format!("{text}, seed {}", case.seed)
     }
 
-    fn describe(&self, case: &ProblemCase<'_>) -> String {
+    /// Describes a case, as in `dc1: no quorum (node-1, node-2) at 30s`.
+    pub fn describe(&self, case: &ProblemCase<'_>) -> String {
         let subject = if case.subject.is_empty() { case.occurrence } else { case.subject };
         let mut text = if subject.is_empty() { String::new() } else { format!("{subject}: ") };
         text += case.reason.map_or(self.metric.wording().meaning, |reason| reason.text());

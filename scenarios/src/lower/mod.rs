@@ -57,7 +57,7 @@ pub(crate) const SECTIONS: &[Key] = keys! {
     "timeline" otherwise "empty": ValueType::Definition("timeline"), "Faults and other events.";
     "most_queued" otherwise "no limit": ValueType::Number(1, 10_000_000), "Stops a run early when the average queue depth per node, including Serf's queues, exceeds this limit. The result then fails, and thresholds are evaluated on the partial run.";
     "thresholds" otherwise "none": ValueType::Definition("thresholds"), "Pass/fail conditions on metrics.";
-    "fuzz" otherwise "default bounds": ValueType::Map(&[fuzz::FUZZ]), "Bounds of the random faults that `wavetank fuzz` adds. Other commands ignore this section.";
+    "fuzz" otherwise "default bounds": ValueType::Map(&[fuzz::FUZZ]), "The random faults that `wavetank fuzz` adds, and what it checks. Other commands ignore this section.";
 };
 
 /// Reads a whole scenario; `None` if there are problems.
@@ -113,7 +113,7 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
     // Without a limit, the resolved scenario has no such key.
     let most_queued = fields.optional::<u64>("most_queued").map(|messages| messages as u32);
     let thresholds = fields.value("thresholds").filter(given);
-    let thresholds = thresholds.map(|t| thresholds::read(&t, cluster.as_ref(), &entries));
+    let thresholds = thresholds.map(|t| thresholds::read(&t, cluster.as_ref(), Some(&entries)));
     let (thresholds, resolved) = thresholds.unwrap_or_default();
     fields.put("thresholds", ResolvedValue::Map(resolved));
     let fuzz = fields.map("fuzz", |fields| fuzz::read(fields, cluster.as_ref()));

@@ -12,10 +12,11 @@ use super::actions::Deferred;
 use crate::{read::Value, resolved::ResolvedValue, spell, yaml::NodeKind};
 
 /// Reads the section, and warns about metrics for which no timeline event produces samples.
+/// Without `entries`, the timeline is unknown.
 pub(crate) fn read(
     section: &Value<'_>,
     cluster: Option<&Cluster>,
-    entries: &[(Entry, Deferred)],
+    entries: Option<&[(Entry, Deferred)]>,
 ) -> (Vec<Threshold>, Vec<(String, ResolvedValue)>) {
     let mut thresholds = Vec::new();
     let mut resolved_items = Vec::new();
@@ -37,7 +38,7 @@ pub(crate) fn read(
             continue;
         }
         if let Some((what, gives)) = sample_source(metric)
-            && !entries.iter().any(|(entry, _)| gives(entry))
+            && entries.is_some_and(|all| !all.iter().any(|(entry, _)| gives(entry)))
         {
             let message = format!("no timeline event produces samples for `{name}`");
             key.warn(message, format!("add {what} to the timeline"));

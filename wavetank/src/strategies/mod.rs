@@ -10,7 +10,7 @@
 //! let mine = "{version: 1, name: mine, duration: 30s, cluster: {preset: serf-lan, nodes: 5}}";
 //! let mine = Scenario::parse(mine).unwrap();
 //! proptest!(ProptestConfig::with_cases(4), |(scenario in with_faults(&mine))| {
-//!     scenario.run().unwrap().assert_converges();
+//!     scenario.run().unwrap().assert_recovers();
 //! });
 //! ```
 //!
@@ -23,7 +23,7 @@ use std::fmt::{self, Write};
 
 use proptest::{prelude::*, sample::select};
 use wavetank_protocol::time::{MILLISECOND, SECOND};
-pub use wavetank_scenarios::{Fault, FuzzBounds, Property};
+pub use wavetank_scenarios::{Fault, FuzzBounds, Property, Targets};
 
 use crate::Scenario;
 pub(crate) use schedule::Template;
@@ -106,7 +106,12 @@ fn index_digits(nodes: u32) -> usize {
 }
 
 /// Generates single-seed copies of a scenario with random faults, within the bounds of its `fuzz`
-/// section. Each copy keeps the thresholds and runs until the cluster has had time to settle.
+/// section. Each copy runs until the cluster has had time to settle, and its thresholds are those of
+/// `fuzz.thresholds`.
+///
+/// The faults and seeds do not depend on the gossip or server settings, so equally seeded runners
+/// draw the same cases for two configurations of one cluster. The default settling time does depend
+/// on them.
 ///
 /// # Panics
 ///
@@ -114,7 +119,7 @@ fn index_digits(nodes: u32) -> usize {
 pub fn with_faults(scenario: &Scenario) -> impl Strategy<Value = Scenario> + use<> {
     let template = Template::new(scenario).unwrap_or_else(|error| panic!("{error}"));
     template.cases(&template.original.fuzz).prop_map(move |case| {
-        let thresholds: Vec<_> = template.original.thresholds.iter().collect();
+        let thresholds: Vec<_> = template.original.fuzz.thresholds.iter().collect();
         let settles = true;
         template.scenario(&case, &thresholds, settles).unwrap_or_else(|error| panic!("{error}"))
     })
@@ -136,6 +141,8 @@ pub fn scenarios_on<C: Strategy<Value = Cluster>>(
     let bounds = FuzzBounds {
         faults: kinds.to_vec(),
         targets_servers: false,
+        expendable: vec![Targets::Any],
+        essential: Vec::new(),
         services: Vec::new(),
         locks: Vec::new(),
         max_faults: 4,
@@ -145,6 +152,7 @@ pub fn scenarios_on<C: Strategy<Value = Cluster>>(
         max_delay: 40 * MILLISECOND,
         settle: 0,
         properties: Vec::new(),
+        thresholds: Vec::new(),
     };
     let parts = (clusters, network, faults(&bounds, 10 * SECOND), any::<u32>());
     parts.prop_map(|(cluster, (latency, loss), faults, seed)| {

@@ -1,17 +1,23 @@
 //! Random fault schedules, and the scenarios that they turn into.
 
-use std::fmt;
+use std::{fmt, ops::RangeInclusive};
 
-use proptest::{collection::vec, prelude::*, sample::select};
+use proptest::{
+    collection::vec,
+    prelude::*,
+    sample::{Index, select},
+};
 use wavetank_protocol::{
     Nanos,
     time::{MILLISECOND, SECOND},
 };
 use wavetank_reports::report::OrderedMap;
-use wavetank_scenarios::{CheckedScenario, Fault, FuzzBounds, Overrides, edit, write_duration};
+use wavetank_scenarios::{
+    CheckedScenario, Fault, FuzzBounds, Overrides, Targets, edit, write_duration,
+};
 use wavetank_sim_core::{plan::RepeatLimit, threshold::Threshold};
 
-use crate::{Error, Scenario};
+use crate::{Error, Scenario, recovery};
 
 /// The earliest start of a fault, in milliseconds.
 const EARLIEST: u64 = 1_000;
@@ -65,10 +71,34 @@ impl fmt::Debug for Faults {
 ///
 /// Panics if `bounds` allows no fault.
 pub fn faults(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Faults> + use<> {
-    vec(fault(bounds, window), 1..=bounds.max_faults).prop_map(|mut events| {
+    let keeps_servers = bounds.targets_servers && !bounds.faults.contains(&Fault::PermanentLoss);
+    vec(fault(bounds, window), 1..=bounds.max_faults).prop_map(move |mut events| {
         events.sort();
+        if keeps_servers {
+            postpone_starts(&mut events);
+        }
         Faults { events }
     })
+}
+
+/// Makes restarted nodes start only while the network is whole. A server whose first join fails is
+/// lost for good once autopilot has removed it, because no node then reconnects to it.
+fn postpone_starts(events: &mut [Event]) {
+    let outages = events.iter().filter(|e| matches!(e.kind, Fault::Partition | Fault::Block));
+    let outages: Vec<_> = outages.map(|outage| outage.at..=outage.end).collect();
+    for event in events.iter_mut().filter(|event| is_restart(event.kind)) {
+        let delay = |end: u64| format!("delay: {}", write_duration((end - event.at) * MILLISECOND));
+        let after = |end, outage: &RangeInclusive<u64>| {
+            if outage.contains(&end) { outage.end() + 1000 } else { end }
+        };
+        let end = outages.iter().fold(event.end, after);
+        event.text = event.text.replace(&delay(event.end), &delay(end));
+        event.end = end;
+    }
+}
+
+fn is_restart(kind: Fault) -> bool {
+    matches!(kind, Fault::Restart | Fault::Readdress | Fault::ReuseAddress | Fault::Wipe)
 }
 
 fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + use<> {
@@ -85,87 +115,118 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
     let percent = |most: f64| 0..=(100.0 * most) as u64;
     let severity = (percent(bounds.max_nodes), 1..=100_u32, 1..=max_delay, any::<bool>());
     let max_loss = bounds.max_loss;
-    let kind = select(bounds.faults.clone()).no_shrink();
-    // A few servers among many clients would rarely be picked, so half of the faults target them.
-    // With locks, a third of all faults target the holders instead.
-    let mut roles = vec![None, None, None, Some("leader"), Some("followers"), Some("servers")];
-    roles.extend([Some("holder"); 3].into_iter().filter(|_| !bounds.locks.is_empty()));
-    let role = if bounds.targets_servers { select(roles).boxed() } else { Just(None).boxed() };
+    let (kinds, has_servers) = (select(bounds.faults.clone()).no_shrink(), bounds.targets_servers);
+    let kind = (kinds, any::<Index>().no_shrink());
+    let all = bounds.clone();
+    let kind = kind.prop_map(move |(kind, index)| (kind, index.get(&targets(kind, &all)).clone()));
     let has_applications = !(bounds.services.is_empty() && bounds.locks.is_empty());
     // The service, the lock, and the numbers of a flap's failures and of tenths that each lasts.
-    let targets = if has_applications {
+    let details = if has_applications {
         (one_of(&bounds.services), one_of(&bounds.locks), 2..=10_u64, 1..=9_u64).boxed()
     } else {
         Just((String::new(), String::new(), 1, 1)).boxed()
     };
-    let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window), role, targets);
-    parts.prop_map(move |(kind, (nodes, loss, delay, variant), duration, at, role, targets)| {
-        let (service, lock, flaps, tenths) = targets;
-        // A percentage of the bound, in percent with at most four decimals.
-        let loss = libm::rint(1e4 * max_loss * f64::from(loss)) / 1e4;
-        let pick = if nodes == 0 { "1".to_owned() } else { format!("{nodes}%") };
-        let role = role.filter(|role| kind != Fault::Disk || *role != "holder");
-        let instances = format!("service: {service}, nodes: {{pick: {pick}}}");
-        let mode = if variant { "hang" } else { "exit" };
-        let who = match role.or((kind == Fault::Disk).then_some("servers")) {
-            None => format!("{{pick: {pick}}}"),
-            Some(role @ ("leader" | "holder")) => role.to_owned(),
-            Some(role) => format!("{{nodes: {role}, pick: {pick}}}"),
-        };
-        let [start, length] = [at, duration].map(|time| write_duration(time * MILLISECOND));
-        let once = |action: String| (0, format!("{{at: {start}, {action}}}"));
-        let during =
-            |action: String| (duration, format!("{{at: {start}, for: {length}, {action}}}"));
-        let restart = |address| {
-            let action = format!("restart: {{nodes: {who}, delay: {length}, address: {address}}}");
-            (duration, once(action).1)
-        };
-        let (length, text) = match kind {
-            // Services and lock holders outlive their agent, but not their host.
-            Fault::Crash if variant && has_applications => {
-                once(format!("crash: {{nodes: {who}, kind: host}}"))
-            }
-            Fault::Crash => once(format!("crash: {{nodes: {who}}}")),
-            Fault::Leave => once(format!("leave: {{nodes: {who}}}")),
-            Fault::Restart => restart("same"),
-            Fault::Readdress => restart("new"),
-            Fault::Update => once(format!("update: {{nodes: {who}}}")),
-            Fault::Pause => during(format!("pause: {{nodes: {who}}}")),
-            Fault::Slow => during(format!("slow: {{nodes: {who}, service: {delay}ms}}")),
-            Fault::Loss => during(format!("loss: {{probability: {loss}%}}")),
-            Fault::Delay => {
-                during(format!("delay: {{latency: {delay}ms, jitter: {}ms}}", delay / 2))
-            }
-            Fault::Duplicate => during(format!("duplicate: {{probability: {loss}%}}")),
-            Fault::Block => {
-                let protocol = if variant { "tcp" } else { "udp" };
-                during(format!("block: {{nodes: {who}, protocol: {protocol}}}"))
-            }
-            Fault::Partition => {
-                let direction = if variant { ", direction: to" } else { "" };
-                during(format!("partition: {{nodes: {who}{direction}}}"))
-            }
-            Fault::Disk => {
-                let latency = if variant { String::new() } else { format!(", latency: {delay}ms") };
-                during(format!("disk: {{nodes: {who}{latency}}}"))
-            }
-            Fault::FailService => during(format!("fail-service: {{{instances}, mode: {mode}}}")),
-            Fault::FlapService => {
-                let [down, up] = [tenths, 10 - tenths].map(|tenths| {
-                    write_duration((duration * tenths / (10 * flaps)).max(10) * MILLISECOND)
-                });
-                during(format!(
-                    "flap-service: {{{instances}, mode: {mode}, down: {down}, up: {up}}}"
-                ))
-            }
-            Fault::DeregisterService => during(format!("deregister-service: {{{instances}}}")),
-            Fault::ReleaseLock => {
-                let mode = if variant { "kill" } else { "graceful" };
-                during(format!("release-lock: {{lock: {lock}, mode: {mode}}}"))
-            }
-        };
-        Event { at, end: at + length, kind, text }
-    })
+    let parts = (kind, severity, duration, in_steps(EARLIEST.min(window), window), details);
+    parts.prop_map(
+        move |((kind, targets), (nodes, loss, delay, variant), duration, at, details)| {
+            let (service, lock, flaps, tenths) = details;
+            // A percentage of the bound, in percent with at most four decimals.
+            let loss = libm::rint(1e4 * max_loss * f64::from(loss)) / 1e4;
+            let pick = if nodes == 0 { "1".to_owned() } else { format!("{nodes}%") };
+            let instances = format!("service: {service}, nodes: {{pick: {pick}}}");
+            let mode = if variant { "hang" } else { "exit" };
+            // Without `repick`, a restart could bring back a node that has crashed or left.
+            let pick = if is_restart(kind) { format!("{pick}, repick: true") } else { pick };
+            let who = match targets {
+                Targets::Any => format!("{{pick: {pick}}}"),
+                Targets::Among(nodes) => format!("{{{nodes}, pick: {pick}}}"),
+                Targets::Exactly(nodes) => nodes,
+            };
+            let [start, length] = [at, duration].map(|time| write_duration(time * MILLISECOND));
+            let once = |action: String| (0, format!("{{at: {start}, {action}}}"));
+            let during =
+                |action: String| (duration, format!("{{at: {start}, for: {length}, {action}}}"));
+            let restart = |options: &str| {
+                (duration, once(format!("restart: {{nodes: {who}, delay: {length}{options}}}")).1)
+            };
+            let wiped = if has_servers { ", data: wiped" } else { "" };
+            let (length, text) = match kind {
+                // Services and lock holders outlive their agent, but not their host.
+                Fault::Crash if variant && has_applications => {
+                    once(format!("crash: {{nodes: {who}, kind: host}}"))
+                }
+                Fault::PermanentLoss if variant => once(format!("leave: {{nodes: {who}}}")),
+                Fault::Crash | Fault::PermanentLoss => once(format!("crash: {{nodes: {who}}}")),
+                Fault::Leave => once(format!("leave: {{nodes: {who}}}")),
+                Fault::Restart => restart(""),
+                Fault::Readdress => restart(", address: new"),
+                Fault::ReuseAddress => restart(&format!(", name: new{wiped}")),
+                Fault::Wipe => restart(wiped),
+                Fault::Update => once(format!("update: {{nodes: {who}}}")),
+                Fault::Pause => during(format!("pause: {{nodes: {who}}}")),
+                Fault::Slow => during(format!("slow: {{nodes: {who}, service: {delay}ms}}")),
+                Fault::Loss => during(format!("loss: {{probability: {loss}%}}")),
+                Fault::Delay => {
+                    during(format!("delay: {{latency: {delay}ms, jitter: {}ms}}", delay / 2))
+                }
+                Fault::Duplicate => during(format!("duplicate: {{probability: {loss}%}}")),
+                Fault::Block => {
+                    let protocol = if variant { "tcp" } else { "udp" };
+                    during(format!("block: {{nodes: {who}, protocol: {protocol}}}"))
+                }
+                Fault::Partition => {
+                    let direction = if variant { ", direction: to" } else { "" };
+                    during(format!("partition: {{nodes: {who}{direction}}}"))
+                }
+                Fault::Disk => {
+                    let latency =
+                        if variant { String::new() } else { format!(", latency: {delay}ms") };
+                    during(format!("disk: {{nodes: {who}{latency}}}"))
+                }
+                Fault::FailService => {
+                    during(format!("fail-service: {{{instances}, mode: {mode}}}"))
+                }
+                Fault::FlapService => {
+                    let [down, up] = [tenths, 10 - tenths].map(|tenths| {
+                        write_duration((duration * tenths / (10 * flaps)).max(10) * MILLISECOND)
+                    });
+                    during(format!(
+                        "flap-service: {{{instances}, mode: {mode}, down: {down}, up: {up}}}"
+                    ))
+                }
+                Fault::DeregisterService => during(format!("deregister-service: {{{instances}}}")),
+                Fault::ReleaseLock => {
+                    let mode = if variant { "kill" } else { "graceful" };
+                    during(format!("release-lock: {{lock: {lock}, mode: {mode}}}"))
+                }
+            };
+            Event { at, end: at + length, kind, text }
+        },
+    )
+}
+
+/// Returns the equally likely targets of a kind of fault. There is at least one.
+fn targets(kind: Fault, bounds: &FuzzBounds) -> Vec<Targets> {
+    let first_of = |first: &[Targets], second: &[Targets]| {
+        [first, second, &[Targets::Any]].into_iter().find(|all| !all.is_empty()).map(<[_]>::to_vec)
+    };
+    let exactly = |role: &str| Targets::Exactly(role.to_owned());
+    let among = |role: &str| Targets::Among(format!("nodes: {role}"));
+    let servers = vec![exactly("leader"), among("followers"), among("servers")];
+    if matches!(kind, Fault::Crash | Fault::Leave) {
+        first_of(&bounds.expendable, &bounds.essential).unwrap_or_default()
+    } else if kind == Fault::PermanentLoss {
+        first_of(&bounds.essential, &bounds.expendable).unwrap_or_default()
+    } else if !bounds.targets_servers {
+        vec![Targets::Any]
+    } else if matches!(kind, Fault::Disk | Fault::Wipe) {
+        servers
+    } else {
+        // A few servers among many clients would rarely be picked, so half of the faults target
+        // them. With locks, a third of all faults target the holders instead.
+        let holders = if bounds.locks.is_empty() { 0 } else { 3 };
+        [vec![Targets::Any; 3], servers, vec![exactly("holder"); holders]].concat()
+    }
 }
 
 /// Generates one of the names as a YAML string. Without names, the string is empty.
@@ -178,7 +239,7 @@ fn one_of(names: &[String]) -> BoxedStrategy<String> {
 #[derive(Clone, Debug)]
 pub(crate) struct Template {
     /// A self-contained scenario file whose timeline can be extended.
-    text: String,
+    pub text: String,
     /// The checked form of the original scenario.
     pub original: CheckedScenario,
 }
@@ -215,14 +276,17 @@ impl Template {
     ) -> Result<Scenario, Error> {
         let ends = faults.events.iter().map(|event| event.end * MILLISECOND);
         let settle = if settles { self.original.fuzz.settle } else { 0 };
-        let end = ends.fold(self.original.plan.duration, Nanos::max) + settle;
+        let plan = &self.original.plan;
+        let own = if settles { recovery::faults_end(plan, plan.duration) } else { 0 };
+        // An event must start before the end of the run.
+        let end = ends.fold(plan.duration.max(own), Nanos::max).saturating_add(settle + 1);
         let mut by_metric = OrderedMap::<Vec<String>>::default();
         for Threshold { metric, expression, .. } in thresholds {
             by_metric.entry(metric.name.to_owned()).or_default().push(format!("\"{expression}\""));
         }
         let each = by_metric.iter().map(|(metric, all)| format!("{metric}: [{}]", all.join(", ")));
         let set = [
-            ("duration", write_duration((end + Nanos::from(settles)).next_multiple_of(SECOND))),
+            ("duration", write_duration(end.div_ceil(SECOND).saturating_mul(SECOND))),
             ("seed", seed.to_string()),
             ("seeds", "1".to_owned()),
             ("thresholds", format!("{{{}}}", each.collect::<Vec<_>>().join(", "))),

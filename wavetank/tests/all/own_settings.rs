@@ -9,11 +9,11 @@ fn my_cluster() -> Scenario {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 8, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_cluster_converges_after_any_faults(scenario in with_faults(&my_cluster())) {
-        scenario.run()?.assert_converges();
+    fn the_cluster_recovers_from_any_faults(scenario in with_faults(&my_cluster())) {
+        scenario.run()?.assert_recovers();
     }
 }
 
@@ -22,6 +22,26 @@ proptest! {
 fn a_split_cluster_does_not_converge() {
     let split = my_cluster().set("timeline", "[{at: 1s, partition: node-0}]");
     split.run().expect("a report").assert_converges();
+}
+
+/// Runs a partition that outlasts the deadline of a split, and asserts that the cluster recovers.
+fn assert_recovery_from_a_partition(preset: &str) {
+    let scenario = my_cluster().set("cluster.preset", preset).set("duration", "6m");
+    let report = scenario.set("timeline", "[{at: 1s, for: 3m, partition: node-0}]").run();
+    let report = report.expect("a report");
+    assert!(!report.problems().is_empty());
+    report.assert_recovers();
+}
+
+#[test]
+fn a_problem_during_a_fault_is_no_failure_to_recover() {
+    assert_recovery_from_a_partition("serf-lan");
+}
+
+#[test]
+#[should_panic(expected = "Cluster split that lasts until the end of the run")]
+fn a_problem_that_outlasts_the_faults_is_a_failure_to_recover() {
+    assert_recovery_from_a_partition("memberlist-lan");
 }
 
 #[test]

@@ -73,6 +73,39 @@ fn only_clusters_with_servers_get_faults_on_servers() {
 }
 
 #[test]
+fn default_faults_never_remove_essential_nodes_or_their_data() {
+    let ring = "preset: dskit, groups: [{name: a, nodes: 3}, \
+                {name: b, nodes: 2, config: {in_ring: false}}]";
+    for (cluster, expendable) in [
+        ("preset: consul-lan, nodes: 5, consul: {servers: 3}", "nodes: clients"),
+        ("preset: consul-lan, nodes: 3, consul: {servers: 3}", "no node"),
+        ("preset: docker-networkdb, nodes: 4", "node-3"),
+        (ring, "group: \"b\""),
+    ] {
+        let text = format!("version: 1\nname: a\nduration: 9s\ncluster: {{{cluster}}}\n");
+        let base = wavetank::Scenario::parse(&text).expect("a scenario");
+        let is_opt_in = |entry: &str| {
+            let has = |words: &[&str]| words.iter().any(|word| entry.contains(word));
+            has(&[": new", "wiped"]) || has(&["crash:", "leave:"]) && !entry.contains(expendable)
+        };
+        let draws_opt_in = |scenario: &wavetank::Scenario| {
+            let strategy = faults(&scenario.check().expect("valid").fuzz, 9_000_000_000);
+            let mut runner = TestRunner::deterministic();
+            let mut all =
+                (0..200).map(|_| strategy.new_tree(&mut runner).expect("faults").current());
+            all.any(|schedule| schedule.entries().any(is_opt_in))
+        };
+        assert!(!draws_opt_in(&base), "{cluster}");
+        for kind in ["readdress", "reuse-address", "permanent-loss"] {
+            assert!(
+                draws_opt_in(&base.clone().set("fuzz.extra_faults", kind)),
+                "{cluster}: {kind}"
+            );
+        }
+    }
+}
+
+#[test]
 fn strategies_generate_every_action_and_both_start_modes() {
     let mut runner = TestRunner::new_with_rng(
         Config::default(),

@@ -15,8 +15,9 @@ use wavetank_sim_core::{
     threshold::Threshold,
 };
 
-/// Returns when the timeline's last event ends. An event that repeats forever, or that waits for the
-/// cluster, is taken to last until `horizon`. A condition that never ends counts from its start.
+/// Returns when the timeline's last event ends. An event that repeats forever, or that waits for
+/// the cluster, is taken to last until `horizon`. A condition that never ends counts from its
+/// start.
 pub(crate) fn faults_end(plan: &Plan, horizon: Nanos) -> Nanos {
     let end = |entry: &Entry| {
         let first = match entry.when {

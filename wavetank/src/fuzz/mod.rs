@@ -1,6 +1,6 @@
 //! Property testing without writing Rust: runs a scenario under random fault schedules and shrinks
-//! the first failure. `wavetank fuzz` is built on this module, and [`crate::strategies::with_faults`]
-//! generates the same cases for a `proptest!` test.
+//! the first failure. `wavetank fuzz` is built on this module, and
+//! [`crate::strategies::with_faults`] generates the same cases for a `proptest!` test.
 
 mod push_pull;
 

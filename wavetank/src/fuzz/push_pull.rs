@@ -1,8 +1,9 @@
 //! Compares how often updates need push/pull sync with a scenario's settings and with its preset's.
 //!
-//! Both sides send the same updates in the scenario's cluster and network, without faults. Push/pull
-//! sync is turned off, so an update needs it exactly if it never reaches all nodes. A deadline would
-//! also count slow gossip, and `via_pushpull` also counts syncs that win a race with gossip.
+//! Both sides send the same updates in the scenario's cluster and network, without faults.
+//! Push/pull sync is turned off, so an update needs it exactly if it never reaches all nodes. A
+//! deadline would also count slow gossip, and `via_pushpull` also counts syncs that win a race with
+//! gossip.
 
 use wavetank_protocol::{Nanos, time::SECOND};
 use wavetank_reports::{stats::bounds::share_interval, units};

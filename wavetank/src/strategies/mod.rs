@@ -106,8 +106,8 @@ fn index_digits(nodes: u32) -> usize {
 }
 
 /// Generates single-seed copies of a scenario with random faults, within the bounds of its `fuzz`
-/// section. Each copy runs until the cluster has had time to settle, and its thresholds are those of
-/// `fuzz.thresholds`.
+/// section. Each copy runs until the cluster has had time to settle, and its thresholds are those
+/// of `fuzz.thresholds`.
 ///
 /// The faults and seeds do not depend on the gossip or server settings, so equally seeded runners
 /// draw the same cases for two configurations of one cluster. The default settling time does depend

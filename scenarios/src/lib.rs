@@ -15,6 +15,7 @@
 // The schema is one large `json!` invocation.
 #![recursion_limit = "256"]
 
+pub mod conditions;
 mod config_keys;
 mod defaults;
 pub mod edit;

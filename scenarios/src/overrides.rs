@@ -216,7 +216,8 @@ impl Edit<'_> {
         self.set_at_path(root, path, &parts, node);
     }
 
-    /// Sets the value at a path, creating missing maps along the way. A null removes a list item.
+    /// Sets the value at a path, creating missing maps along the way. A null removes a list item or
+    /// an existing key.
     fn set_at_path(&mut self, root: &mut Node, path: &str, parts: &[(&str, usize)], value: Node) {
         let mut node = root;
         for (i, &(part, start)) in parts.iter().enumerate() {
@@ -239,6 +240,14 @@ impl Edit<'_> {
                 && let Ok(found) = index_of(items, part)
             {
                 items.remove(found);
+                return;
+            }
+            if i + 1 == parts.len()
+                && matches!(value.kind, NodeKind::Null)
+                && let NodeKind::Map(pairs) = &mut node.kind
+                && let Some(found) = pairs.iter().position(|pair| pair.key == part)
+            {
+                pairs.remove(found);
                 return;
             }
             node = match &mut node.kind {

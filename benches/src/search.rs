@@ -7,6 +7,7 @@
 use serde_json::{Value, json};
 use wavetank::{
     Error, Options, Scenario,
+    conditions::Condition,
     reports::Statistic,
     study::{Shard, Sweep},
     tune::{Knob, TuneRequest, tune},
@@ -34,8 +35,7 @@ thresholds:
 /// The results of the grid search and `tune`. Each array is `[grid, tune]`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SearchComparison {
-    /// Simulated seconds. The value for `tune` excludes its confirmation runs and other
-    /// environments.
+    /// Simulated seconds. The value for `tune` excludes its confirmation runs.
     pub simulated: [f64; 2],
     /// Number of runs.
     pub runs: [usize; 2],
@@ -107,6 +107,7 @@ pub fn compare() -> Result<SearchComparison, Error> {
         goals: vec![cost],
         seeds: SEEDS as usize,
         max_regression: f64::INFINITY,
+        conditions: vec![Condition::SCENARIO.name],
         ..TuneRequest::new(base.clone(), knobs)
     };
     let tuned = tune(&request, Options::default(), None, &|| false, &|_| ())?;

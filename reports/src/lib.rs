@@ -6,6 +6,7 @@
 
 pub mod answers;
 pub mod compare;
+pub mod conditions;
 pub mod document;
 pub mod explanation;
 pub mod format;

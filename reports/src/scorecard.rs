@@ -24,7 +24,7 @@ use crate::{
 /// regression, even one that the seeds do not confirm.
 pub const LARGE: f64 = 1.2;
 /// The factor from which a regression is worth mentioning.
-const TRADE_OFF: f64 = 1.05;
+pub(crate) const TRADE_OFF: f64 = 1.05;
 /// The factor that stands for a change from zero when there are no events to count.
 const FROM_ZERO: f64 = 1000.0;
 

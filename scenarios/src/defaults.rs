@@ -1,7 +1,7 @@
 //! Generated scenarios for commands that are run without a scenario file.
 
 use wavetank_applications::Config;
-use wavetank_protocol::formulas::{push_pull_scale, suspicion_limits};
+use wavetank_protocol::formulas::push_pull_scale;
 
 use crate::presets;
 
@@ -60,7 +60,7 @@ fn workload(preset: &str, quiet: u64) -> String {
     }
 }
 
-/// The standard workloads for tuning, plotting and fuzzing.
+/// A cluster without a scenario file, for tuning, plotting and fuzzing.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload<'a> {
     /// The preset's name.
@@ -76,38 +76,10 @@ pub struct Workload<'a> {
 }
 
 impl Workload<'_> {
-    /// Returns the tuning scenario as YAML: eight updates, a node that stalls, and a crash.
-    ///
-    /// The first stall is shorter than the current failure detection time. With `long_stalls`, two
-    /// longer ones follow, so that the current settings have false positives to reduce.
-    pub fn tuning_text(&self, long_stalls: bool) -> String {
-        let config = self.config;
-        let detection = suspicion_limits(config, self.nodes).min + 2 * config.probe_interval;
-        // Times are in tenths of the detection time, in whole milliseconds.
-        let tenths = |count: u64| (detection / 10_000_000).max(100) * count;
-        let (mut text, mut at) = self.messages("tuning", "Updates, stalled nodes and a crash");
-        for stall in [5, 13, 17].into_iter().take(if long_stalls { 3 } else { 1 }) {
-            let stall = tenths(stall);
-            text += &format!("  - {{at: {at}ms, for: {stall}ms, pause: {{nodes: {{pick: 1}}}}}}\n");
-            at += stall + tenths(6);
-        }
-        let latest = at + tenths(1);
-        text += &format!(
-            "  - {{at: {{from: {at}ms, to: {latest}ms}}, crash: {{nodes: {{pick: 1}}}}}}\n"
-        );
-        // Slower settings need time to detect the crash, and Alertmanager to send notifications.
-        let least = if self.preset == "alertmanager" {
-            120_000 + 30_000 * u64::from(self.nodes)
-        } else {
-            0
-        };
-        text + &format!("duration: {}ms\n", (at + tenths(40)).max(least))
-    }
-
     /// Returns a scenario with only the updates as YAML. It lasts until push/pull syncs have reached
     /// the nodes that gossip missed.
     pub fn dissemination_text(&self) -> String {
-        let (text, at) = self.messages("updates", "Updates from random nodes");
+        let (text, at) = self.messages();
         let repair = self.config.push_pull_interval * push_pull_scale(self.nodes) / 1_000_000;
         text + &format!("seeds: 20\nduration: {}ms\n", at + repair.max(30_000))
     }
@@ -120,7 +92,7 @@ impl Workload<'_> {
 
     /// Returns the start of a scenario whose timeline sends updates and the product's own messages,
     /// and the time in milliseconds by which they have normally spread.
-    fn messages(&self, name: &str, description: &str) -> (String, u64) {
+    fn messages(&self) -> (String, u64) {
         let (sections, meta) = sections(self.preset, self.nodes, self.loss, self.latency);
         let gap = (15 * self.config.gossip_interval / 1_000_000).max(3000);
         let when = format!("at: {{from: {}ms, to: {gap}ms}}, every: {gap}ms, times: 8", gap / 2);
@@ -136,8 +108,8 @@ impl Workload<'_> {
             _ => String::new(),
         };
         let text = format!(
-            "version: 1\nname: {name}\ndescription: {description}\n{sections}timeline:\n{own}  \
-             - {{{when}, update: {{{who}, meta_bytes: {meta}}}}}\n"
+            "version: 1\nname: updates\ndescription: Updates from random nodes\n{sections}\
+             timeline:\n{own}  - {{{when}, update: {{{who}, meta_bytes: {meta}}}}}\n"
         );
         (text, 10 * gap)
     }

@@ -94,7 +94,7 @@ pub fn settings(
 
 /// Returns a preset's settings, or an empty list if it does not exist. [`settings`] uses them to
 /// distinguish preset values from user overrides.
-fn preset_settings(preset: Option<String>) -> Vec<(String, String)> {
+pub(crate) fn preset_settings(preset: Option<String>) -> Vec<(String, String)> {
     let text = "version: 1\nname: preset\nduration: 1s\ncluster: {nodes: 2}\n";
     let scenario = Scenario::parse(text).ok();
     let scenario = scenario.zip(preset).map(|(s, preset)| s.set("cluster.preset", preset));

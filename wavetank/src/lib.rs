@@ -44,6 +44,7 @@
 //! | Write a results directory | [`output_folder::OutputFolder`] |
 //! | Sweep settings | [`Scenario::sweep`], [`study::Sweep`] |
 //! | Compare two scenarios or reports | [`compare::run`], [`compare::Comparison`] |
+//! | Compare settings under the standard conditions | [`conditions::compare`] |
 //! | Search for better settings | `tune::tune` |
 //! | Import a product's configuration | [`config_files::import`], [`Scenario::with_config`] |
 //! | View one agent's log and member list | [`operator::OperatorView`] |
@@ -57,6 +58,7 @@
 //! (statistics and rendering).
 
 pub mod compare;
+pub mod conditions;
 pub mod explain;
 #[cfg(feature = "proptest")]
 pub mod fuzz;

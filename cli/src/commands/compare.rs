@@ -2,6 +2,7 @@
 
 mod folder;
 mod side;
+mod stress;
 
 use std::{path::PathBuf, sync::atomic::Ordering};
 
@@ -15,6 +16,7 @@ use wavetank::{
 
 use crate::{
     args::{self, Seeds},
+    conditions::{self, ConditionOptions},
     exit::{Exit, Failure},
     interrupt,
     product::ProductChoice,
@@ -32,16 +34,16 @@ const DEFAULT_SEEDS: u32 = 20;
 /// Compare two scenarios, configurations or reports
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Compares A and B seed by seed and reports each difference with a confidence
-interval. Each side can be a scenario (file, built-in name or `-`), a product
-configuration, or saved results (a results directory or report.json). Saved
-results are not simulated again.
+Compares A and B seed by seed. Each side can be a product configuration, a
+preset, a scenario (file, built-in name or `-`), or saved results (a results
+directory or report.json). Without a scenario, both sides run under the
+standard conditions, such as brief outages, overload and a partition.
 
 Examples:
-  wavetank compare before.yaml after.yaml
+  wavetank compare old.hcl new.hcl --nodes 500 --max-regression 2
+  wavetank compare consul-lan --nodes 200 --with GossipInterval=100ms
   wavetank compare zone-partition --with GossipNodes=4
   wavetank compare out/main out/branch --format markdown > comment.md
-  wavetank compare old.hcl new.hcl --nodes 500 --seeds 40
   wavetank compare a.yaml b.yaml --fail-if-worse detection.all \\
       --fail-if-worse 'bandwidth.node>5%'
 
@@ -49,12 +51,12 @@ Exit codes:
   0    Comparison finished
   1    Runtime error
   2    Usage error or invalid scenario
-  99   A --fail-if-worse metric regressed
+  99   B fails --max-regression or --fail-if-worse
   130  Interrupted (finished pairs of runs are still compared)")]
 pub struct Args {
     /// Baseline
-    #[arg(value_name = "A")]
-    a: String,
+    #[arg(value_name = "A", required_unless_present_any = ["preset", "config"])]
+    a: Option<String>,
     /// Candidate to compare with the baseline (omit when using --with)
     #[arg(value_name = "B", required_unless_present = "with", conflicts_with = "with")]
     b: Option<String>,
@@ -62,22 +64,39 @@ pub struct Args {
     /// several values)
     #[arg(long, value_name = "PATH=VALUE", value_parser = args::setting, num_args = 1..)]
     with: Vec<(String, String)>,
+    /// Use a product's or profile's default settings as A
+    #[arg(long, value_name = "NAME", value_parser = args::preset(), conflicts_with_all = ["a", "config"], hide_possible_values = true)]
+    preset: Option<String>,
+    /// Use a product configuration as A
+    #[arg(long, value_name = "FILE", conflicts_with = "a")]
+    config: Option<String>,
     /// Number of runs, or an inclusive range of seeds such as 1..20 [default: the scenario's seeds,
-    /// at least 20]
+    /// at least 20; in a standard condition, 8 to 128]
     #[arg(long, value_name = "N|A..B", value_parser = args::seeds)]
     seeds: Option<Seeds>,
     /// Total number of nodes on both sides (groups are scaled proportionally)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     nodes: Option<u32>,
+    /// UDP packet loss on both sides, such as 1%
+    #[arg(long, value_name = "PERCENT")]
+    loss: Option<String>,
+    /// One-way latency on both sides, such as 5ms
+    #[arg(long, value_name = "DURATION")]
+    latency: Option<String>,
     /// Override a scenario key on both sides (repeatable)
     #[arg(long, value_name = "PATH=VALUE", value_parser = args::setting)]
     set: Vec<(String, String)>,
     /// Scenario to run product configurations in [default: the other side's scenario, or the
-    /// default scenario]
+    /// standard conditions]
     #[arg(long, value_name = "SCENARIO")]
     scenario: Option<String>,
     #[command(flatten)]
     product_choice: ProductChoice,
+    #[command(flatten)]
+    conditions: ConditionOptions,
+    /// Exit with code 99 if any scorecard metric gets worse by more than this factor, such as 2
+    #[arg(long, value_name = "FACTOR", value_parser = conditions::factor)]
+    max_regression: Option<f64>,
     /// Metric to compare in addition to the scorecard, such as detection.all:p99 (repeatable)
     #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Statistic::parse)]
     statistics: Vec<Statistic>,
@@ -120,6 +139,17 @@ enum Format {
     Github,
 }
 
+impl Args {
+    /// Returns the argument that names A.
+    fn a(&self) -> &str {
+        [&self.a, &self.preset, &self.config]
+            .into_iter()
+            .flatten()
+            .next()
+            .map_or("", String::as_str)
+    }
+}
+
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let stop = interrupt::listen();
     let output = args
@@ -135,6 +165,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         ));
     }
     note_encryption(&sides, screen);
+    let ConditionOptions { conditions, print_condition } = &args.conditions;
+    let is_asked = conditions.iter().any(|name| name != "none") || print_condition.is_some();
+    if is_asked || args.max_regression.is_some() || sides.iter().all(|side| !side.has_timeline) {
+        return stress::perform(args, &sides, output.as_ref(), screen);
+    }
     let settings = setting_differences(&sides);
     let seeds = side::seeds(args, &sides);
     let reports = reports(args, &sides, &seeds, screen)?;
@@ -149,7 +184,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         }
     }
     let command = shell::command_without(&shell::OUTPUT_OPTIONS);
-    let is_repeatable = sides.iter().all(|side| side.report.is_none()) && args.a != "-";
+    let is_repeatable = sides.iter().all(|side| side.report.is_none()) && args.a() != "-";
     let mut statistics = args.statistics.clone();
     if !statistics.is_empty() {
         let scorecard = scorecard::statistics(&[&reports[0], &reports[1]]);

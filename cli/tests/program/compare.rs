@@ -126,6 +126,29 @@ fn product_config_files_are_compared_in_a_scenario() {
 }
 
 #[test]
+fn two_configurations_are_compared_under_the_standard_conditions() {
+    let shell = Shell::new();
+    shell.write("old.hcl", "gossip_lan { gossip_nodes = 3 }\n");
+    shell.write("new.hcl", "gossip_lan { gossip_interval = \"50ms\" }\n");
+    let compare = "compare old.hcl new.hcl --nodes 16 --seeds 8 --conditions normal,burst";
+    let done = shell.run(&format!("{compare} --out two"));
+    assert_eq!(done.code, 0, "{}", done.err);
+    crate::assert_fits(&done.out);
+    for text in ["Burst of updates (8 runs)", "Peak packet rate", "✗ B has ", "normal, burst"] {
+        assert!(done.out.contains(text), "{text}: {}", done.out);
+    }
+    assert!(shell.read("two/compare.md").contains("| Peak packet rate |"));
+    for (check, code) in [
+        ("--max-regression 2 --out two", 99),
+        ("--max-regression 10", 0),
+        ("--fail-if-worse packets.peak", 99),
+        ("--fail-if-worse heal", 99),
+    ] {
+        assert_eq!(shell.run(&format!("{compare} {check}")).code, code, "{check}");
+    }
+}
+
+#[test]
 fn an_ambiguous_file_uses_the_product_of_the_other_side() {
     let shell = Shell::new();
     shell.write("plain.hcl", "datacenter = \"a\"\n");

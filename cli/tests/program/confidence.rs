@@ -38,6 +38,6 @@ fn tune_reports_when_the_budget_cannot_confirm_a_percentile() {
     let shell = Shell::new();
     let scenario = crate::SMALL.split("thresholds:").next().expect("a scenario");
     shell.write("tail.yaml", &format!("{scenario}thresholds:\n  detection.all: p(99) < 25s\n"));
-    let tune = shell.run("tune tail.yaml --runs 30 --vary suspicion_mult=2..4");
+    let tune = shell.run("tune tail.yaml --conditions none --runs 30 --vary suspicion_mult=2..4");
     assert!(tune.out.contains("unconfirmed"), "{}", tune.out);
 }

@@ -29,7 +29,10 @@ fn the_largest_dns_stage_depends_on_the_settings() {
     for (command, label) in [
         ("sweep --vary dns.ttl=0s,15s", "dns.ttl 15s"),
         ("compare --with=dns.ttl=15s", "15s"),
-        ("tune --goal dns.stale_time --vary services.web.check.interval=1s,2s", "current"),
+        (
+            "tune --goal dns.stale_time --conditions none --vary services.web.check.interval=1s,2s",
+            "current",
+        ),
     ] {
         let folder = &command[..4];
         let done = shell.run(&format!("{command} apps.yaml --seeds 4 --out {folder}"));

@@ -93,7 +93,10 @@ fn results_are_printed_even_if_the_directory_cannot_be_written() {
     for (command, file) in [
         ("compare small.yaml --with gossip_nodes=2 --seeds 2", "compare.md"),
         ("sweep small.yaml --vary gossip_nodes=2,3", "sweep.md"),
-        ("tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5", "answer.md"),
+        (
+            "tune small.yaml --conditions none --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5",
+            "answer.md",
+        ),
     ] {
         let command = format!("{command} --out {file}-folder");
         let first = shell.run(&command);
@@ -119,7 +122,7 @@ fn report_recognizes_the_directories_of_other_commands() {
         ),
         ("compare small.yaml --with gossip_nodes=2 --seeds 2", "two", "open two/compare.html"),
         (
-            "tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5",
+            "tune small.yaml --conditions none --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5",
             "best",
             "open best/answer.html",
         ),

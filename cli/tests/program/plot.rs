@@ -34,7 +34,7 @@ fn every_results_directory_has_the_plot_and_can_be_plotted_again() {
         ("run", "report", "nodes reached"),
         ("compare --seeds 4 --with=gossip_nodes=1", "compare", "B: gossip_nodes 1"),
         ("sweep --vary gossip_nodes=1,3", "sweep", "gossip_nodes 1"),
-        ("tune --seeds 4 --vary gossip_interval=50ms,200ms", "answer", "faster"),
+        ("tune --seeds 4 --conditions none --vary gossip_interval=50ms,200ms", "answer", "faster"),
     ] {
         let done = shell.run(&format!("{command} spread.yaml --out {page}"));
         assert_eq!(done.code, 0, "{}", done.err);

@@ -322,9 +322,11 @@ fn the_shard_is_detected_from_batch_system_variables() {
 #[test]
 fn tune_locks_its_output_directory() {
     let shell = Shell::new();
-    let search = "tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5 --quiet --out t";
+    let search = "tune small.yaml --conditions none --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5 --quiet --out t";
     // Runs of eight nodes have too few node-hours to rule out rarer events.
-    let rare = shell.run("tune small.yaml --vary gossip_nodes=2,3 --seeds 4 --fp-rate 0.0001");
+    let rare = shell.run(
+        "tune small.yaml --conditions none --vary gossip_nodes=2,3 --seeds 4 --fp-rate 0.0001",
+    );
     assert!(rare.code == 2 && rare.err.contains("use --fp-rate 0.0004"), "{}", rare.err);
     let first = shell.run(search);
     assert_eq!(first.code, 0, "{}", first.err);
@@ -342,7 +344,8 @@ fn tune_locks_its_output_directory() {
 
 #[test]
 fn tune_uses_the_false_positive_rate_that_3000_runs_can_confirm() {
-    let done = Shell::new().run("tune small.yaml --nodes 3 --vary gossip_nodes=2,3 --seeds 4");
+    let done = Shell::new()
+        .run("tune small.yaml --conditions none --nodes 3 --vary gossip_nodes=2,3 --seeds 4");
     assert_eq!(done.code, 0, "{}", done.err);
     let said = done.out.split_whitespace().collect::<Vec<_>>().join(" ");
     // 3,000 runs of 30s that end with two nodes. The upper bound for zero events is 3.69.

@@ -8,7 +8,7 @@ use crate::{Shell, assert_fits, ownership::wait, sweep::kept};
 
 /// A search whose best value lies beyond its range.
 const SEARCH: &str = "tune --preset memberlist-lan --nodes 8 --vary probe_interval=900ms,1s,1250ms \
-                      --require detection.all:max<60s --runs 40 --quiet";
+                      --require detection.all:max<60s --runs 40 --conditions normal --quiet";
 
 /// Collapses all whitespace into single spaces.
 fn one_line(text: &str) -> String {
@@ -25,9 +25,9 @@ fn the_answer_is_the_same_in_every_format() {
     let json: Value = serde_json::from_str(&shell.read("t/answer.json")).expect("JSON");
     let summary = json["summary"].as_str().expect("a sentence");
     assert!(summary.starts_with("use probe_interval 1250ms"), "{summary}");
-    // A large trade-off rules out a check mark.
-    assert!(summary.contains("; largest trade-off: "), "{summary}");
-    assert!(said.ends_with(&format!("○ {summary}.")), "{said}");
+    assert!(said.ends_with(&format!("{summary}.")), "{said}");
+    assert!(said.contains("Costs: - slower failure detection ("), "{said}");
+    assert!(said.contains("Tested in 1 condition: normal"), "{said}");
     assert!(said.contains("lower bandwidth (") && said.contains("Failure detection"), "{said}");
     let html = summary.replace('<', "&lt;");
     assert!(shell.read("t/answer.md").contains(&html.replace('_', "\\_")));
@@ -45,11 +45,10 @@ fn settings_with_a_new_problem_never_get_a_check_mark() {
                     cluster: {nodes: 6, config: {suspicion_mult: 16, retransmit_mult: 9}}\n\
                     timeline: [{at: 1s, for: 8s, pause: node-2}, {at: 20s, crash: node-1}]\n";
     shell.write("gc.yaml", scenario);
-    let search =
-        "tune gc.yaml --vary suspicion_mult=4,16 --goal detection.all:med --seeds 4 --quiet";
+    let search = "tune gc.yaml --conditions none --vary suspicion_mult=4,16 --goal detection.all:med --seeds 4 --quiet";
     for (options, wanted) in [
         ("", "✓ keep the current settings"),
-        ("--max-regression off", "○ use suspicion_mult 4; largest trade-off: more false positives"),
+        ("--max-regression off", "○ use suspicion_mult 4; remaining problem: false positives"),
     ] {
         let done = shell.run(&format!("{search} {options}"));
         assert!(one_line(&done.out).contains(wanted), "{}{}", done.out, done.err);
@@ -70,9 +69,11 @@ fn widen_replaces_the_range_of_a_searched_setting_only() {
 #[test]
 fn a_preset_needs_no_other_options_and_a_setting_needs_no_range() {
     let shell = Shell::new();
-    let done = shell.run("tune --preset consul-lan --nodes 12 --vary gossip_interval --out t");
+    let done = shell.run(
+        "tune --preset consul-lan --nodes 12 --vary gossip_interval --conditions normal --out t",
+    );
     assert_eq!(done.code, 0, "{}", done.err);
-    for text in ["current", "faster: ", "gossip_lan {", "Dissemination (all)", "Bandwidth"] {
+    for text in ["current", "faster: ", "gossip_lan {", "Dissemination", "Bandwidth"] {
         assert!(done.out.contains(text), "{text}: {}", done.out);
     }
     assert!(shell.read("t/plots/dissemination.svg").contains("faster"));
@@ -82,7 +83,7 @@ fn a_preset_needs_no_other_options_and_a_setting_needs_no_range() {
 fn an_interrupted_search_prints_the_best_settings_so_far() {
     let shell = Shell::new();
     // Proving that events are so rare takes too many fresh runs to finish.
-    let search = "tune small.yaml --vary suspicion_mult=3..6 --vary probe_interval=1s..2s --seeds 8 \
+    let search = "tune small.yaml --conditions none --vary suspicion_mult=3..6 --vary probe_interval=1s..2s --seeds 8 \
                   --fp-rate 0.0005 --jobs 1 --out t";
     for signal in ["-INT", "-TERM"] {
         let mut child = shell.command(search).spawn().expect("the binary");
@@ -131,7 +132,7 @@ fn one_seed_is_too_few_for_a_search() {
 fn runs_that_end_early_fail_tune_and_are_reported_by_sweep_and_compare() {
     let shell = Shell::new();
     shell.write("queues.yaml", QUEUES);
-    let tuned = shell.run("tune queues.yaml --vary gossip_nodes=1..4 --quiet");
+    let tuned = shell.run("tune queues.yaml --conditions none --vary gossip_nodes=1..4 --quiet");
     assert_eq!(tuned.code, 99, "{}", tuned.out);
     for command in
         ["sweep queues.yaml --vary gossip_nodes=1,4", "compare queues.yaml --with gossip_nodes=1"]
@@ -149,7 +150,7 @@ fn a_limit_of_zero_events_is_reported_as_a_rate() {
                     thresholds: {false_positives.episodes: \"count == 0\"}\n";
     shell.write("rare.yaml", scenario);
     let done = shell.run(
-        "tune rare.yaml --vary suspicion_mult=2,4 --goal detection.all:med --fp-rate 2 --quiet",
+        "tune rare.yaml --conditions none --vary suspicion_mult=2,4 --goal detection.all:med --fp-rate 2 --quiet",
     );
     let said = one_line(&done.out);
     assert!(done.code == 0 && said.contains(" per node-hour (95% CI)."), "{said}");
@@ -163,16 +164,41 @@ fn a_large_regression_is_rejected_unless_the_guard_is_off() {
                     timeline: [{at: 3s, every: 2s, times: 5, \
                     update: {nodes: {pick: 1, repick: true}, meta_bytes: 200}}]\n";
     shell.write("news.yaml", scenario);
-    let search = "tune news.yaml --vary retransmit_mult=2,4 --goal bandwidth.node:avg --quiet";
+    let search = "tune news.yaml --conditions none --vary retransmit_mult=2,4 --goal bandwidth.node:avg --quiet";
     let guarded = one_line(&shell.run(search).out);
-    assert!(guarded.contains("Rejected: retransmit_mult 2 gives lower bandwidth"), "{guarded}");
+    assert!(guarded.contains("✗ risky: lower bandwidth"), "{guarded}");
     assert!(guarded.contains("keep the current settings"), "{guarded}");
     let free = one_line(&shell.run(&format!("{search} --max-regression off")).out);
-    assert!(free.contains("○ use retransmit_mult 2; largest trade-off: "), "{free}");
+    assert!(free.contains("Costs: - ") && free.contains("use retransmit_mult 2"), "{free}");
 }
 
 #[test]
 fn a_search_that_runs_out_of_budget_gets_no_check_mark() {
-    let done = Shell::new().run("tune --preset consul-lan --nodes 10 --runs 1 --quiet");
+    let done = Shell::new()
+        .run("tune --preset consul-lan --nodes 10 --runs 1 --conditions normal --quiet");
     assert!(done.out.contains("○ the search ran out of budget"), "{}", done.out);
+}
+
+#[test]
+fn a_printed_condition_reproduces_the_numbers_of_the_search() {
+    let shell = Shell::new();
+    let search = "tune --preset consul-lan --nodes 6 --vary gossip_interval=200ms --quiet";
+    let tuned = shell.run(&format!("{search} --conditions outages --format json"));
+    let tuned: Value = serde_json::from_str(&tuned.out).expect("JSON");
+    let condition = &tuned["conditions"][0];
+    assert_eq!(condition["metrics"][0]["statistic"], "dissemination.t100:med");
+    shell.write("outages.yaml", &shell.run(&format!("{search} --print-condition outages")).out);
+    let (runs, median) = (&condition["runs"], &condition["metrics"][0]["values"]["current"]);
+    let median = median.as_f64().expect("a time").round();
+    let limit = format!("dissemination.t100:med=={median}ns");
+    let again = shell.run(&format!("run outages.yaml --seeds {runs} --require {limit}"));
+    assert_eq!(again.code, 0, "{}{}", again.out, again.err);
+}
+
+#[test]
+fn a_write_outage_is_tuned_with_the_settings_of_raft() {
+    let search = "tune --preset consul-lan --nodes 4 --set cluster.consul.servers=3 \
+                  --goal writes.outage --widen raft_multiplier=1,5 --conditions leader --seeds 4";
+    let done = Shell::new().run(search);
+    assert!(done.out.contains("raft_multiplier = 1"), "{}{}", done.out, done.err);
 }

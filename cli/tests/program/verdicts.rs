@@ -67,12 +67,12 @@ const CASES: [Case; 26] = [
         "FAIL",
     ),
     (
-        "tune tune-hides-lost-alerts.yaml --vary peer_timeout=15s,60s --seeds 4",
+        "tune tune-hides-lost-alerts.yaml --conditions none --vary peer_timeout=15s,60s --seeds 4",
         99,
         &["no candidate passes", " for notifications.missed"],
         "",
     ),
-    ("tune tune-nearest.yaml --runs 100 --fp-rate 1", 0, &["peer_timeout"], ""),
+    ("tune tune-nearest.yaml --conditions none --runs 100 --fp-rate 1", 0, &["peer_timeout"], ""),
     (
         "sweep tune-hides-lost-alerts.yaml --vary peer_timeout=15s,60s",
         0,

@@ -27,8 +27,8 @@ use crate::{
     units::{self, plural},
 };
 
-pub use sentence::changes;
-pub use statistics::{Condition, default_statistics, margin, worse_problems};
+pub use sentence::{changed_settings, changes};
+pub use statistics::{Condition, default_statistics, margin};
 
 /// The schema identifier of the JSON output.
 pub const SCHEMA: &str = "wavetank.compare/1";
@@ -264,11 +264,7 @@ impl Comparison {
         let identical = seeds.paired
             && !runs_a.is_empty()
             && runs_a.iter().zip(runs_b).all(|(a, b)| a.digest == b.digest);
-        let permutations = if seeds.paired {
-            Permutations::paired(runs_a.len())
-        } else {
-            Permutations::unpaired(runs_a.len(), runs_b.len())
-        };
+        let permutations = seeds.permutations();
         let sides = test::Sides {
             runs: [runs_a, runs_b],
             paired: seeds.paired,
@@ -402,6 +398,29 @@ impl StatisticComparison {
             events,
             missing: self.missing,
             is_new_problem: false,
+        }
+    }
+}
+
+/// Returns a function that tests one metric of two reports, without a correction for multiple
+/// comparisons. Its result is the p-value, which is 1 if either side lacks the metric.
+pub(crate) fn p_values([a, b]: [&Report; 2]) -> impl Fn(&Statistic) -> f64 {
+    let (runs, seeds) = pair(a, b);
+    let permutations = seeds.permutations();
+    move |statistic| {
+        let runs = runs.each_ref().map(Vec::as_slice);
+        let sides = test::Sides { runs, paired: seeds.paired, permutations: &permutations };
+        let Some(found) = test::test(&sides, statistic) else { return 1.0 };
+        found.p_value.min(test::by_ratios(&sides, statistic, found.direction).unwrap_or(1.0))
+    }
+}
+
+impl Pairing {
+    fn permutations(&self) -> Permutations {
+        if self.paired {
+            Permutations::paired(self.a)
+        } else {
+            Permutations::unpaired(self.a, self.b)
         }
     }
 }

@@ -169,6 +169,15 @@ fn subject(c: &Comparison) -> String {
     }
 }
 
+/// Returns the name and both values of each setting that differs for another reason than the presets.
+pub fn changed_settings(settings: &[SettingDifference]) -> Vec<Vec<String>> {
+    let settings: Vec<&SettingDifference> = settings.iter().filter(|s| !s.from_preset).collect();
+    let paths: Vec<String> = settings.iter().map(|s| s.key.clone()).collect();
+    let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "unset".to_owned());
+    let row = |(s, name): (&&SettingDifference, String)| vec![name, value(&s.a), value(&s.b)];
+    settings.iter().zip(keys::short_names(&paths)).map(row).collect()
+}
+
 /// Changed settings in words: `loss 5% instead of 0%, nodes 128 instead of 64`. Settings that
 /// differ only because the presets do are left out.
 pub fn changes(settings: &[SettingDifference]) -> String {

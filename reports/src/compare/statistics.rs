@@ -7,8 +7,7 @@ use wavetank_sim_core::{
 };
 
 use super::{
-    CompareOptions, Comparison, ConditionResult, SIGNIFICANCE, StatisticComparison, Verdict,
-    test::Sides,
+    CompareOptions, ConditionResult, SIGNIFICANCE, StatisticComparison, Verdict, test::Sides,
 };
 use crate::{
     answers::{self, Concern},
@@ -127,25 +126,6 @@ pub(super) fn new_problems(a: &Report, b: &Report) -> Vec<String> {
 pub(super) fn one_sided_problems(a: &Report, b: &Report) -> Vec<Change> {
     let all = scorecard::problem_statistics(&[a, b]).into_iter().map(|s| Change::new(s, [a, b]));
     all.filter(|change| change.values.contains(&None)).collect()
-}
-
-/// Returns the problems that are new in `b`, or significantly more frequent or longer, worst first.
-pub fn worse_problems(a: &Report, b: &Report) -> Vec<Change> {
-    let statistics = scorecard::problem_statistics(&[a, b]);
-    if statistics.is_empty() {
-        return Vec::new();
-    }
-    let options = CompareOptions { statistics: statistics.clone(), ..CompareOptions::default() };
-    let rows = Comparison::new(a, b, options).statistics;
-    let is_worse = |change: &Change| {
-        change.is_new_problem
-            || rows.iter().any(|row| row.spec == change.statistic && row.is_worse_problem())
-    };
-    statistics
-        .into_iter()
-        .map(|statistic| Change::new(statistic, [a, b]))
-        .filter(is_worse)
-        .collect()
 }
 
 /// Explains why a metric could not be compared.

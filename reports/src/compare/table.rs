@@ -3,11 +3,7 @@
 use std::fmt::Write;
 
 use super::{Comparison, Verdict, words};
-use crate::format::{
-    csv::quote,
-    github::{MAX_ANNOTATIONS, escape_data},
-};
-use wavetank_sim_core::sanitize::sanitize_line;
+use crate::format::{csv::quote, github_annotations};
 
 impl Comparison {
     /// Renders CSV with one row per metric.
@@ -81,17 +77,6 @@ impl Comparison {
             format!("{} regressed from {a} to {b}: {}", row.statistic, words::difference(row))
         });
         let worse = worse.chain(self.new_problems.iter().map(|p| format!("only in B: {p}")));
-        let (mut out, mut more) = (String::new(), Vec::new());
-        for (level, mut texts) in [("error", broken), ("warning", worse.collect::<Vec<String>>())] {
-            more.extend(texts.split_off(texts.len().min(MAX_ANNOTATIONS)));
-            for text in texts {
-                let _ = writeln!(out, "::{level} title=wavetank compare::{}", escape_data(&text));
-            }
-        }
-        for text in more {
-            let _ = writeln!(out, "{}", sanitize_line(&text));
-        }
-        let _ = writeln!(out, "wavetank compare: {}", sanitize_line(&self.summary));
-        out
+        github_annotations("wavetank compare", broken, worse.collect(), &self.summary)
     }
 }

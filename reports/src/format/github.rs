@@ -13,7 +13,7 @@ use crate::{
     report::{Report, ThresholdVerdict},
 };
 
-pub(crate) const MAX_ANNOTATIONS: usize = 10;
+const MAX_ANNOTATIONS: usize = 10;
 
 pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     let mut failed: Vec<(usize, &ThresholdVerdict)> =
@@ -69,6 +69,28 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     out
 }
 
+/// Renders errors and warnings as annotations with a title, followed by a summary. Those that GitHub
+/// would drop become plain lines.
+pub fn annotations(
+    title: &str,
+    errors: Vec<String>,
+    warnings: Vec<String>,
+    summary: &str,
+) -> String {
+    let (mut out, mut more) = (String::new(), Vec::new());
+    for (level, mut texts) in [("error", errors), ("warning", warnings)] {
+        more.extend(texts.split_off(texts.len().min(MAX_ANNOTATIONS)));
+        for text in texts {
+            let _ = writeln!(out, "::{level} title={title}::{}", escape_data(&text));
+        }
+    }
+    for text in more {
+        let _ = writeln!(out, "{}", sanitize_line(&text));
+    }
+    let _ = writeln!(out, "{title}: {}", sanitize_line(summary));
+    out
+}
+
 fn properties(
     report: &Report,
     index: usize,
@@ -94,7 +116,7 @@ fn message(report: &Report, verdict: &ThresholdVerdict) -> String {
 }
 
 /// Escapes the message of a workflow command (the part after the second `::`).
-pub(crate) fn escape_data(text: &str) -> String {
+fn escape_data(text: &str) -> String {
     sanitize_plain(text).replace('%', "%25").replace('\n', "%0A")
 }
 

@@ -14,6 +14,7 @@ use wavetank_sim_core::{sanitize::sanitize, threshold::nearest};
 use crate::report::Report;
 
 pub use csv::{curves as curves_csv, samples as samples_csv};
+pub use github::annotations as github_annotations;
 pub use junit::{checks as junit_checks, suites as junit_suites};
 pub use text::MAX_LINES;
 

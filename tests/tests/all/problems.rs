@@ -6,7 +6,8 @@ use wavetank::{
     compare::{CompareOptions, Comparison},
     reports::{
         Report, ScenarioInfo, answers,
-        compare::{Condition, worse_problems},
+        compare::Condition,
+        conditions::{self, Effect, Grade, Guard},
         report::RunWithCurves,
         scorecard,
         study::{Study, StudyPoint},
@@ -184,6 +185,24 @@ fn outages(periods: impl Fn(u64) -> Vec<u64>) -> Report {
 }
 
 #[test]
+fn the_guard_grades_a_problem_by_its_size_and_its_certainty() {
+    let usual = outages(|seed| vec![100 + seed; 10]);
+    let none = outages(|_| Vec::new());
+    for (a, b, wanted, tone) in [
+        (&usual, outages(|seed| vec![100 + seed; 3]), Grade::Better, Tone::Good),
+        (&usual, outages(|seed| vec![100 + seed; 10]), Grade::Same, Tone::Good),
+        (&usual, outages(|seed| vec![100 + seed; 15]), Grade::Worse, Tone::Plain),
+        (&usual, outages(|seed| vec![100 + seed; 25]), Grade::Excessive, Tone::Bad),
+        (&none, outages(|seed| vec![100; usize::from(seed == 1)]), Grade::Unclear, Tone::Plain),
+        (&none, outages(|seed| vec![100; usize::from(seed < 3)]), Grade::Excessive, Tone::Bad),
+    ] {
+        let guard = Guard { limit: 2.0, exempt: &[] };
+        let effects = Effect::all(&conditions::statistics(&[a, &b], &[]), [a, &b], guard);
+        assert_eq!((effects[0].grade, conditions::verdict(effects)), (wanted, tone));
+    }
+}
+
+#[test]
 fn a_problem_that_is_new_or_more_frequent_or_longer_is_a_regression() {
     let (none, usual) = (outages(|_| vec![]), outages(|seed| vec![100 + seed; 10]));
     for (a, b, wanted) in [
@@ -207,7 +226,6 @@ fn a_problem_that_is_new_or_more_frequent_or_longer_is_a_regression() {
             "{}",
             found.summary
         );
-        assert_eq!(worse_problems(a, &b).len(), usize::from(wanted.is_some()), "{}", found.summary);
         assert!(sweep([a, &b]).contains("worst problem: leader outage at k b"));
     }
 }

@@ -8,7 +8,8 @@ use std::{
 
 use wavetank::{
     Error, Options, Scenario,
-    reports::{Statistic, scorecard::Change},
+    conditions::Grade,
+    reports::Statistic,
     tune::{Choice, EndReason, Knob, Status, TuneRequest, TuneResult, tune},
 };
 
@@ -27,7 +28,8 @@ fn request(thresholds: &str, knobs: &[&str], goal: &str) -> TuneRequest {
     let base = Scenario::parse(&format!("{SMALL}thresholds: {{{thresholds}}}\n")).expect("valid");
     let knobs = knobs.iter().map(|knob| Knob::parse(knob).expect("a knob")).collect();
     let goals = Statistic::parse(goal).into_iter().collect();
-    TuneRequest { goals, seeds: 4, budget: 200, ..TuneRequest::new(base, knobs) }
+    let conditions = vec!["scenario"];
+    TuneRequest { goals, conditions, seeds: 4, budget: 200, ..TuneRequest::new(base, knobs) }
 }
 
 fn search(request: &TuneRequest) -> TuneResult {
@@ -44,8 +46,7 @@ fn the_guard_rejects_cheap_settings_that_slow_detection_and_can_be_lifted() {
     let request = request("", &["probe_interval=1s,1500ms,3s"], "bandwidth.node:avg");
     let guarded = search(&request);
     assert_eq!(changes(&guarded.options[0]), "probe_interval=1500ms");
-    let rejected = &guarded.rejected[0];
-    assert!(rejected.changes[0].1 == "3s" && rejected.regression.factor() > 2.0, "{rejected:?}");
+    assert!(guarded.candidates.iter().any(|c| !c.passed && c.changes[0].1 == "3s"));
 
     let unguarded = search(&TuneRequest { max_regression: 10.0, ..request });
     assert_eq!(changes(&unguarded.options[0]), "probe_interval=3s");
@@ -61,14 +62,47 @@ fn a_small_gain_keeps_the_current_settings() {
 fn without_a_goal_each_option_improves_its_own_metric() {
     let tuned =
         search(&request("", &["gossip_interval=50ms,100ms", "probe_interval=1s,1500ms"], ""));
-    let options: Vec<_> = tuned.options.iter().map(|c| (c.name.as_str(), changes(c))).collect();
+    let options: Vec<_> = tuned.recommended().map(|c| (c.name.as_str(), changes(c))).collect();
     let expected = [("faster", "gossip_interval=50ms"), ("cheaper", "probe_interval=1500ms")];
     assert_eq!(options, expected.map(|(name, changes)| (name, changes.to_owned())));
-    for option in &tuned.options {
-        let gain =
-            Change::new(option.goal.expect("a goal"), [&tuned.current.report, &option.report]);
+    for option in tuned.recommended() {
+        let gain = option.gain.expect("a gain");
         assert!(gain.factor() < 0.95 && option.report.runs[0].seed > 1000, "{gain:?}");
     }
+}
+
+/// Searches standard conditions only, without a scenario of the user.
+fn standard(cluster: &str, knob: &str, goal: &str, conditions: &[&'static str]) -> TuneResult {
+    let base = Scenario::parse(&format!("version: 1\nname: a\nduration: 1m\ncluster: {cluster}\n"));
+    let base = base.expect("valid");
+    let request =
+        TuneRequest { base, conditions: conditions.to_vec(), ..request("", &[knob], goal) };
+    search(&request)
+}
+
+#[test]
+fn a_cost_that_only_another_condition_reveals_rules_out_an_option() {
+    let cluster = "{preset: consul-lan, nodes: 6, consul: {servers: 3, writers: 0}}\n\
+                   locks: {job: {nodes: clients}}";
+    let (knob, goal) = ("locks.job.lock_delay=4s,15s", "locks.failover_time:med");
+    let tuned = standard(cluster, knob, goal, &["normal", "lock"]);
+    assert!(tuned.answer().is_some_and(|answer| answer.changes.is_empty()));
+    assert!(tuned.options[0].gain.is_some_and(|gain| gain.factor() < 0.7));
+    let worst = tuned.results.costs(0)[0];
+    assert_eq!((worst.condition.name, worst.effect.grade), ("lock", Grade::Excessive));
+    assert_eq!(worst.effect.change.statistic.metric.name, "locks.overlaps");
+}
+
+#[test]
+fn poor_settings_are_repaired_although_the_defaults_send_more() {
+    let cluster = "{nodes: 16, config: {gossip_interval: 2s}}";
+    let tuned = standard(cluster, "gossip_interval=100ms,200ms,1s", "", &["burst"]);
+    let answer = tuned.answer().expect("an answer");
+    assert_eq!(
+        (answer.name.as_str(), changes(answer).as_str()),
+        ("repair", "gossip_interval=200ms")
+    );
+    assert!(tuned.results.costs(0).iter().any(|cost| cost.effect.grade == Grade::Excused));
 }
 
 /// The limit is far from the current settings, and reaching it needs a shorter `probe_timeout` too.
@@ -97,9 +131,9 @@ fn an_impossible_limit_names_the_closest_settings() {
     let knobs = ["probe_interval=500ms,1s,2s"];
     let tuned = search(&request("detection.all: max < 100ms", &knobs, "bandwidth.node:avg"));
     assert!(tuned.answer().is_none());
-    let nearest = tuned.nearest.expect("the closest settings");
+    let nearest = &tuned.options[0];
     assert_eq!(
-        (changes(&nearest).as_str(), nearest.status),
+        (changes(nearest).as_str(), nearest.status),
         ("probe_interval=500ms", Status::Failed)
     );
 }
@@ -156,7 +190,7 @@ fn invalid_requests_are_refused() {
         ("", &["duration=10s,20s"], "", "cannot tune duration"),
         ("", &[knob, knob], "", "varied twice"),
         ("heal: max < 9s", &[knob], "", "no data for heal"),
-        ("", &[knob], "heal:med", "no data for the goal"),
+        ("", &[knob], "heal:med", "produces data for the goal"),
     ] {
         let request = request(thresholds, knobs, goal);
         let error = tune(&request, Options::default(), None, &|| false, &|_| ()).expect_err(wanted);

@@ -1,28 +1,38 @@
-//! Confirms settings on seeds that the search never used.
+//! Turns the results of the search into options, on seeds that the search never used.
 //!
-//! The best of many trials owes part of its result to chance, so it is rerun on fresh seeds in
-//! growing batches until every threshold is settled or the budget is spent.
+//! The best of many trials owes part of its result to chance, and has seen only the cheap conditions.
+//! So each finalist must pass the guard in all conditions, or else milder forms of it are tried. It is
+//! then rerun in growing batches until every threshold is settled or the budget is spent.
 
 use wavetank_reports::{
-    compare::{CompareOptions, Comparison, Verdict},
-    report::Run,
-    stats::poisson,
+    Statistic, conditions::verdict, report::Run, stats::poisson, terminal::Tone,
 };
-use wavetank_sim_core::threshold::{Aggregate, Threshold};
+use wavetank_sim_core::threshold::{Aggregate, Percent, Threshold};
 
 use super::{
-    MAX_PROOF_RUNS, Status, ThresholdResult, TuneRequest,
+    Goal, MAX_PROOF_RUNS, MIN_GAIN, Status, ThresholdResult, TuneRequest,
     evaluation::forbids_events,
-    search::Search,
-    trials::{CURRENT, Halt, Seeds},
+    search::{CHANGE_COST, INFEASIBLE, Search},
 };
-use crate::scenario::Error;
+use crate::{
+    conditions::{CURRENT, Effect, Grade, Guard, Halt, Rule, Seeds},
+    scenario::Error,
+};
 
-/// The number of fresh seeds for the scorecard, as a multiple of the number of search seeds.
-const SCORECARD_FACTOR: usize = 4;
-/// Clusters of up to this size get four times as many. Their runs are short, and their low
-/// retransmit limits make the tail hard to judge from few samples.
-const SMALL_CLUSTER: u32 = 50;
+/// The most times that the search is repeated because a threshold was not confirmed.
+const MAX_ATTEMPTS: usize = 6;
+/// The most finalists that are tested after each search.
+const MAX_FINALISTS: usize = 5;
+/// Settings that fail the guard are shown if their goal is at most this fraction of the best value
+/// that passes.
+const LARGE_GAIN: f64 = 0.7;
+/// They are not shown if a median is this many times worse than the guard allows.
+const USELESS: f64 = 2.0;
+/// A repair that cuts its goal to this fraction is the only option.
+const URGENT_GAIN: f64 = 0.25;
+/// A threshold gets up to this multiple of the first fresh seeds before its estimate of the runs
+/// needed is trusted.
+const EARLY_FACTOR: usize = 8;
 /// The number of fresh runs for a limit on a minimum or maximum, which any further run can break.
 const EXTREME_RUNS: usize = 300;
 /// Maximum number of runs for a zero-event threshold, as a multiple of the number needed if no event
@@ -33,56 +43,296 @@ const MAX_RUNS: usize = 200_000;
 /// Safety factor on the number of runs, to absorb rounding errors.
 const RUNS_MARGIN: f64 = 1.001;
 
-impl Search<'_> {
-    /// The number of fresh seeds on which options are compared with the current settings.
-    pub fn scorecard_seeds(&self) -> usize {
-        let is_small = self.trials.slots <= SMALL_CLUSTER;
-        SCORECARD_FACTOR * self.trials.request.seeds * if is_small { 4 } else { 1 }
+/// What a search aims for, and what it guards.
+pub(super) struct Rules {
+    pub goals: Vec<Goal>,
+    /// The largest factor by which a metric may get worse.
+    pub limit: f64,
+    /// For each condition, the goals that are measured in it, and the metrics that a threshold limits
+    /// instead of the guard.
+    by_condition: Vec<[Vec<Statistic>; 2]>,
+}
+
+impl Rules {
+    /// Creates the rules for a number of conditions, given the thresholds and their condition.
+    pub fn new(
+        goals: Vec<Goal>,
+        limit: f64,
+        conditions: usize,
+        limits: &(Vec<Threshold>, usize),
+    ) -> Self {
+        use Aggregate::{Count, Max, Mean, Median, Percentile, Rate, Share};
+        // A limit on the median says nothing about the tail, so the tail stays guarded.
+        let rank = |aggregate| match aggregate {
+            Percentile(percentile) => percentile,
+            Max => Percent::thousandths(100_000),
+            _ => Percent::thousandths(50_000),
+        };
+        let p90 = Percentile(Percent::thousandths(90_000));
+        let covered = |limit: &Threshold| {
+            let all = [Count, Rate, Share, Mean, Median, p90, Aggregate::P99, Max].into_iter();
+            let all = all.filter(|aggregate| rank(*aggregate) <= rank(limit.aggregate));
+            all.map(|aggregate| Statistic::new(limit.metric, aggregate)).collect::<Vec<_>>()
+        };
+        let of_condition = |condition: usize| {
+            let own = goals.iter().filter(|goal| goal.condition == condition);
+            let limited = limits.0.iter().filter(|_| condition == limits.1).flat_map(covered);
+            [own.map(|goal| goal.statistic).collect(), limited.collect()]
+        };
+        Self { by_condition: (0..conditions).map(of_condition).collect(), goals, limit }
     }
 
-    /// Returns the verdict of the fresh seeds on a trial's thresholds and guards.
-    pub fn confirm(&mut self, trial: usize) -> Result<Status, Halt> {
+    /// Returns the rule of a condition. `defaults` is the trial that can excuse a regression.
+    pub fn of(&self, condition: usize, defaults: Option<usize>) -> Rule<'_> {
+        let [wanted, exempt] = &self.by_condition[condition];
+        Rule { guard: Guard { limit: self.limit, exempt }, wanted, defaults }
+    }
+}
+
+/// What the search for one goal found.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Found {
+    /// The best trial that passes the thresholds and the guard.
+    pub option: Option<usize>,
+    /// A much better trial that fails the guard.
+    pub risky: Option<usize>,
+    /// The trial that can excuse the regressions of both.
+    pub defaults: Option<usize>,
+}
+
+impl Search<'_> {
+    /// Searches for the best option for a goal, which is confirmed if possible. There is no option if
+    /// nothing passes or the current settings are good enough.
+    pub fn optimize(&mut self, stage: usize) -> Result<Found, Halt> {
+        self.begin(stage)?;
+        let needs_change = self.confirm(CURRENT)? == Status::Failed;
+        if needs_change && self.passes(CURRENT, self.seeds) {
+            self.tighten(CURRENT);
+        }
+        // A repair goes no further than the defaults, whose rare failures are known from practice.
+        if let Some(defaults) = self.defaults.filter(|_| !needs_change)
+            && self.fresh_gain(defaults)? < 1.0
+            && self.guard(defaults)? != Tone::Bad
+            && self.confirm(defaults)? != Status::Failed
+        {
+            return Ok(Found { option: Some(defaults), risky: None, defaults: self.defaults });
+        }
+        let mut option = None;
+        for _ in 0..MAX_ATTEMPTS {
+            self.descend()?;
+            let Some(best) = self.finalist(vec![self.center], needs_change)? else { break };
+            let status = self.confirm(best)?;
+            if status == Status::Confirmed || status == Status::Unconfirmed && option.is_none() {
+                option = Some(best);
+            }
+            if status == Status::Confirmed || !self.tighten(best) {
+                break;
+            }
+        }
+        let mut risky = self.tempting(option, needs_change)?;
+        if let Some(trial) = risky {
+            // On the few seeds of the search, good settings can seem to fail the guard.
+            let mut other = Some(trial);
+            if self.guard(trial)? == Tone::Bad {
+                let milder = self.trials.milder(trial, self.defaults.unwrap_or(CURRENT));
+                other = if option.is_none() { self.finalist(milder, needs_change)? } else { None };
+            }
+            if let Some(other) = other
+                && self.confirm(other)? != Status::Failed
+            {
+                option = Some(other);
+                risky.take_if(|trial| *trial == other);
+            }
+        }
+        Ok(Found { option, risky, defaults: self.defaults })
+    }
+
+    /// Returns the best of the `waiting` trials, or else of their milder forms, that passes the guard in all
+    /// conditions. Unless the current settings need a change, it must also improve the goal.
+    fn finalist(
+        &mut self,
+        mut waiting: Vec<usize>,
+        needs_change: bool,
+    ) -> Result<Option<usize>, Halt> {
+        let origin = self.defaults.unwrap_or(CURRENT);
+        let (mut tested, mut fallback) = (Vec::new(), None);
+        while tested.len() < MAX_FINALISTS {
+            waiting.retain(|trial| *trial != CURRENT && !tested.contains(trial));
+            self.run(&waiting, self.seeds)?;
+            let mut ranked = Vec::new();
+            for &trial in &waiting {
+                let is_new = self.statuses.get(&trial).is_none_or(|s| *s == Status::Confirmed);
+                if is_new
+                    && self.passes(trial, self.seeds)
+                    && (needs_change || !self.is_marginal(trial))
+                {
+                    ranked.push((self.cost(trial, self.seeds), trial));
+                }
+            }
+            let best = ranked.iter().min_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, trial)| *trial);
+            let Some(trial) = best else { break };
+            tested.push(trial);
+            if !needs_change && self.fresh_gain(trial)? > 1.0 - MIN_GAIN {
+                continue;
+            }
+            match self.guard(trial)? {
+                Tone::Good => return Ok(Some(trial)),
+                Tone::Plain => fallback = fallback.or(Some(trial)),
+                Tone::Bad => {}
+            }
+            waiting.extend(self.trials.milder(trial, origin));
+        }
+        Ok(fallback)
+    }
+
+    /// Returns the trial that would be best without the guard, if it is much better than `option`.
+    fn tempting(
+        &mut self,
+        option: Option<usize>,
+        needs_change: bool,
+    ) -> Result<Option<usize>, Halt> {
+        let to_beat = match option {
+            Some(option) => LARGE_GAIN * self.fresh_gain(option)?,
+            None if needs_change => f64::INFINITY,
+            None => 1.0 - 2.0 * MIN_GAIN,
+        };
+        let mut ranked = Vec::new();
+        for trial in 1..self.trials.all.len() {
+            let runs = self.trials.matrix.runs(trial, self.goal().condition, Seeds::Search).len();
+            let seeds = runs.min(self.trials.request.seeds);
+            let has_failed = self.verdicts.get(&(trial, self.defaults)) == Some(&Tone::Bad);
+            if seeds >= self.screening_seeds()
+                && self.rules.limit.is_finite()
+                && self.gain(trial, seeds) < to_beat
+                && (has_failed
+                    || (INFEASIBLE..f64::MAX).contains(&self.cost(trial, seeds))
+                        && !self.passes(trial, seeds))
+                && self.evaluate(trial, Seeds::Search, seeds).holds()
+            {
+                let changes = self.trials.all[trial].changes.len() as f64;
+                ranked.push((self.gain(trial, seeds) + CHANGE_COST * changes, trial));
+            }
+        }
+        ranked.sort_by(|a, b| a.0.total_cmp(&b.0));
+        for &(_, trial) in ranked.iter().take(MAX_FINALISTS) {
+            // Settings that are far worse even in the condition of the goal are not worth showing.
+            let limit = USELESS * self.rules.limit;
+            let is_useless = |effect: &Effect| {
+                let is_median = effect.change.statistic.aggregate == Aggregate::Median;
+                is_median && effect.change.factor() > limit
+            };
+            let condition = self.goal().condition;
+            let effects =
+                self.trials.matrix.grade(trial, condition, self.rules.of(condition, None))?;
+            if !effects.iter().any(is_useless)
+                && self.fresh_gain(trial)? < to_beat
+                && self.confirm_once(trial)?
+            {
+                return Ok(Some(trial));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether a trial passes the thresholds on the first fresh seeds.
+    fn confirm_once(&mut self, trial: usize) -> Result<bool, Halt> {
+        let matrix = &mut self.trials.matrix;
+        let condition = matrix.thresholds.1;
+        let count = matrix.first_count(condition)?;
+        matrix.run(&[trial], &[condition], Seeds::Fresh, count)?;
+        Ok(self.evaluate(trial, Seeds::Fresh, count).holds())
+    }
+
+    /// Returns whether the current settings are so poor that other options should wait for a repair.
+    pub fn is_urgent(&mut self, found: Found) -> Result<bool, Halt> {
+        let Some(repair) = found.option.filter(|_| found.option == found.defaults) else {
+            return Ok(false);
+        };
+        Ok(self.fresh_gain(repair)? <= URGENT_GAIN)
+    }
+
+    /// Returns the factor by which a trial changes the goal on fresh seeds. An improvement that is not
+    /// significant counts as 1.
+    fn fresh_gain(&mut self, trial: usize) -> Result<f64, Halt> {
+        let &Goal { statistic, condition, .. } = self.goal();
+        let effects = self.trials.matrix.grade(trial, condition, self.rules.of(condition, None))?;
+        let effect = effects.iter().find(|effect| effect.change.statistic == statistic);
+        Ok(effect.filter(|effect| effect.grade != Grade::Same).map_or(1.0, |e| e.change.factor()))
+    }
+
+    /// Returns whether a trial passes the guard in all conditions. See [`verdict`].
+    fn guard(&mut self, trial: usize) -> Result<Tone, Halt> {
+        if let Some(known) = self.verdicts.get(&(trial, self.defaults)) {
+            return Ok(*known);
+        }
+        let mut effects = Vec::new();
+        // More seeds are worth their cost only after all conditions have passed on the first ones.
+        'passes: for settles in [false, true] {
+            effects.clear();
+            for (place, condition) in self.order.clone().into_iter().enumerate() {
+                let phrase = self.trials.matrix.conditions[condition].phrase;
+                self.announce(&format!("testing a finalist {phrase}"), 0.6);
+                let (matrix, rule) =
+                    (&mut self.trials.matrix, self.rules.of(condition, self.defaults));
+                effects.extend(if settles {
+                    matrix.settle(trial, condition, rule)?
+                } else {
+                    matrix.grade(trial, condition, rule)?
+                });
+                if verdict(effects.iter().copied()) == Tone::Bad {
+                    self.order[..=place].rotate_right(1);
+                    break 'passes;
+                }
+            }
+        }
+        Ok(*self.verdicts.entry((trial, self.defaults)).or_insert(verdict(effects)))
+    }
+
+    /// Returns the verdict of the fresh seeds on a trial's thresholds.
+    fn confirm(&mut self, trial: usize) -> Result<Status, Halt> {
         if let Some(status) = self.statuses.get(&trial) {
             return Ok(*status);
         }
-        let first = self.scorecard_seeds();
+        let condition = self.trials.matrix.thresholds.1;
+        let first = self.trials.matrix.first_count(condition)?;
         let mut runs = first;
-        self.announce("confirming on fresh seeds", 0.75);
-        self.trials.run(&[CURRENT, trial], Seeds::Fresh, runs)?;
-        let is_guarded = self.broken_guard(trial, Seeds::Fresh, runs).is_none();
-        let mut status = loop {
-            let evaluation = self.trials.evaluate(trial, Seeds::Fresh, runs);
-            if !is_guarded || !evaluation.holds() {
+        let status = loop {
+            self.trials.matrix.run(&[trial], &[condition], Seeds::Fresh, runs)?;
+            let evaluation = self.evaluate(trial, Seeds::Fresh, runs);
+            if !evaluation.holds() || !self.evaluate(trial, Seeds::Search, usize::MAX).holds() {
                 break Status::Failed;
             }
             let results = &evaluation.threshold_results;
-            let wanted = results.iter().map(|result| self.runs_for(result, trial, runs)).max();
+            let is_early = runs < EARLY_FACTOR * first;
+            let wanted = results.iter().map(|r| self.runs_for(r, trial, runs, is_early)).max();
             match wanted.filter(|&wanted| wanted > runs) {
                 Some(wanted) => {
-                    self.announce(&format!("confirming on {wanted} fresh seeds"), 0.85);
+                    let done = if trial == CURRENT { 0.0 } else { 0.85 };
+                    self.announce(&format!("confirming on {wanted} fresh seeds"), done);
                     runs = wanted.min(2 * runs);
                 }
                 None if results.iter().all(|result| result.is_settled) => break Status::Confirmed,
                 None => break Status::Unconfirmed,
             }
-            self.trials.run(&[trial], Seeds::Fresh, runs)?;
         };
-        // The additional seeds can reveal a rare regression.
-        if status != Status::Failed && runs > first {
-            self.trials.run(&[CURRENT], Seeds::Fresh, runs)?;
-            if self.broken_guard(trial, Seeds::Fresh, runs).is_some() {
-                status = Status::Failed;
-            }
-        }
         self.statuses.insert(trial, status);
         Ok(status)
     }
 
     /// Returns the total number of fresh runs to spend on a threshold that passes after `runs`.
-    fn runs_for(&self, result: &ThresholdResult, trial: usize, runs: usize) -> usize {
-        let budget = self.trials.request.budget;
+    fn runs_for(
+        &self,
+        result: &ThresholdResult,
+        trial: usize,
+        runs: usize,
+        is_early: bool,
+    ) -> usize {
+        let (budget, matrix) = (self.trials.request.budget, &self.trials.matrix);
         if result.event_rate.is_some() {
-            let needed = runs_needed(&self.trials.all[trial].runs[1], self.trials.max_event_rate);
+            let needed = runs_needed(
+                matrix.runs(trial, matrix.thresholds.1, Seeds::Fresh),
+                self.max_event_rate,
+            );
             let next = if runs < needed { needed } else { runs.saturating_add(needed) };
             let most = needed.saturating_mul(MAX_RUNS_FACTOR).min(MAX_RUNS);
             return if result.is_settled { runs } else { next.min(most) };
@@ -90,22 +340,12 @@ impl Search<'_> {
         if matches!(result.threshold.aggregate, Aggregate::Min | Aggregate::Max) {
             return EXTREME_RUNS.min(budget);
         }
-        // The estimate of the runs needed is too noisy to give up on at first.
-        let is_early = runs < SCORECARD_FACTOR * self.scorecard_seeds();
         match result.more_seeds.map(|more| runs + more as usize) {
             _ if !result.needs_runs() => runs,
             Some(needed) if needed <= 2 * budget => needed.max(runs + runs / 4).min(budget),
             _ if is_early => (2 * runs).min(budget),
             _ => runs,
         }
-    }
-
-    /// Returns whether the fresh seeds show that a trial improves the goal.
-    pub fn is_gain_significant(&mut self, trial: usize) -> bool {
-        let seeds = self.scorecard_seeds();
-        let [a, b] = [CURRENT, trial].map(|trial| self.trials.report(trial, Seeds::Fresh, seeds));
-        let options = CompareOptions { statistics: vec![self.goal], ..CompareOptions::default() };
-        Comparison::new(&a, &b, options).count(Verdict::Better) > 0
     }
 }
 

@@ -6,9 +6,9 @@ use wavetank_scenarios::{
     CheckedScenario, full_path, nearest, parse_duration, server_setting, server_setting_maximum,
     write_duration,
 };
-use wavetank_sim_core::metrics::{Component, Metric};
+use wavetank_sim_core::metrics::{Component, Metric, Topic};
 
-use crate::study::Knob;
+use crate::{compare::preset_settings, study::Knob};
 
 /// Integer ranges narrower than this include every value.
 const MAX_CONSECUTIVE: u64 = 24;
@@ -51,7 +51,7 @@ impl Knob {
     }
 
     /// Gives a knob without values a range around its value in the scenario: a quarter to four
-    /// times a duration, or 1 to twice a count.
+    /// times a duration, or 1 to twice a count. The range always reaches the product's default.
     ///
     /// # Errors
     ///
@@ -70,16 +70,19 @@ impl Knob {
             let hint = hint.unwrap_or_else(|| format!("give a range, as in --vary {name}=LO..HI"));
             return Err(format!("--vary {name}: the scenario has no such setting; {hint}"));
         };
+        let default = self.default_value(scenario).and_then(|value| as_number(&value));
         self.values = match (current.parse::<u64>(), parse_duration(&current)) {
             (Ok(now @ 1..=1_000_000), _) => {
                 // Values below 3 disable suspicion confirmations, so they must be asked for.
                 let least = if name == "suspicion_mult" { now.min(3) } else { 1 };
                 let most = server_setting_maximum(&self.path).unwrap_or(u64::MAX);
-                round_values(&least.to_string(), &(2 * now).max(6).min(most).to_string())?
+                let high = (2 * now).max(6).max(default.unwrap_or(0.0) as u64).min(most);
+                round_values(&least.to_string(), &high.to_string())?
             }
             (_, Ok(now @ 1..)) => {
-                let high = now.saturating_mul(4).max(8_000_000);
-                let values = preferred_numbers((now / 4).max(1_000_000), high);
+                let default = default.map(|ns| ns as u64).filter(|ns| *ns > 0).unwrap_or(now);
+                let high = now.saturating_mul(4).max(default).max(8_000_000);
+                let values = preferred_numbers((now / 4).min(default).max(1_000_000), high);
                 values.into_iter().map(write_duration).collect()
             }
             _ => {
@@ -90,6 +93,34 @@ impl Knob {
             }
         };
         Ok(self)
+    }
+
+    /// Returns the preset's value, if the knob is a gossip setting of the whole cluster.
+    fn default_value(&self, scenario: &CheckedScenario) -> Option<String> {
+        let settings = preset_settings(Some(scenario.preset.name.to_owned()));
+        current_value(&settings, &self.path).filter(|_| self.path.starts_with("cluster.config."))
+    }
+
+    /// Returns the index of the value that is closest to the product's default, without passing it on
+    /// the way from the index `current`.
+    pub(super) fn toward_default(&self, current: usize, scenario: &CheckedScenario) -> usize {
+        let default = self.default_value(scenario).and_then(|value| as_number(&value));
+        let (Some(default), Some(now)) = (default, self.number(current)) else { return current };
+        let between = |i: &usize| {
+            self.number(*i).is_some_and(|v| (default.min(now)..=default.max(now)).contains(&v))
+        };
+        self.closest((0..self.values.len()).filter(between), default).unwrap_or(current)
+    }
+
+    /// Returns the one of the indices whose value is closest to a number.
+    pub(super) fn closest(&self, among: impl Iterator<Item = usize>, to: f64) -> Option<usize> {
+        let distances = among.filter_map(|i| Some(((self.number(i)? - to).abs(), i)));
+        distances.min_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, index)| index)
+    }
+
+    /// Returns the value at an index as a number.
+    pub(super) fn number(&self, index: usize) -> Option<f64> {
+        as_number(&self.values[index])
     }
 
     /// Returns the index of a value, inserting it in numeric order if it is missing.
@@ -246,11 +277,62 @@ pub fn knobs_of(product: Product, scenario: &CheckedScenario) -> Result<Vec<Knob
     Ok(knobs.filter_map(Result::ok).collect())
 }
 
-/// Returns the settings of Consul's checks, DNS cache and locks that affect any of these metrics and
-/// are enabled in the scenario, with their default ranges.
-pub fn application_knobs(metrics: &[&Metric], scenario: &CheckedScenario) -> Vec<Knob> {
-    let has = |component| metrics.iter().any(|metric| metric.component == component);
-    let (has_dns, has_locks) = (has(Component::Dns), has(Component::Locks));
+/// Returns the settings that affect any of the metrics, with their default ranges. Without metrics,
+/// these are the product's gossip settings.
+///
+/// # Errors
+///
+/// Returns an error if the product exposes no such setting.
+pub fn knobs_for(
+    metrics: &[&Metric],
+    product: Product,
+    scenario: &CheckedScenario,
+) -> Result<Vec<Knob>, String> {
+    let mut knobs = Vec::new();
+    let mut needs_gossip = metrics.is_empty();
+    for metric in metrics {
+        let names: &[&str] = match metric.topic {
+            Topic::Writes | Topic::Leadership => &["raft_multiplier"],
+            Topic::FailureTolerance => &["raft_multiplier", "server_stabilization_time"],
+            Topic::DownClients | Topic::ClientDetection => {
+                &["heartbeat_grace", "min_heartbeat_ttl"]
+            }
+            Topic::UnhealthyInstances | Topic::QuorumLoss => {
+                &["heartbeat_period", "heartbeat_timeout"]
+            }
+            _ => &[],
+        };
+        let named = names.iter().map(|name| Knob::parse(name)?.with_default_range(scenario));
+        let own: Vec<Knob> = named.flatten().chain(application_knobs(metric, scenario)).collect();
+        needs_gossip |= own.is_empty() || metric.component == Component::Ring;
+        for knob in own {
+            knobs.extend(Some(knob).filter(|knob| !knobs.contains(knob)));
+        }
+    }
+    if needs_gossip {
+        match knobs_of(product, scenario) {
+            Ok(gossip) => knobs.extend(gossip),
+            Err(why) if knobs.is_empty() => return Err(why),
+            Err(_) => {}
+        }
+    }
+    // The wait between Alertmanager's peers is not a gossip setting.
+    let topics = [
+        Topic::NotificationTime,
+        Topic::Duplicates,
+        Topic::MissedNotifications,
+        Topic::IgnoredSilences,
+    ];
+    if !metrics.iter().any(|metric| topics.contains(&metric.topic)) {
+        knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
+    }
+    Ok(knobs)
+}
+
+/// Returns the settings of Consul's checks, DNS cache and locks that affect a metric and are enabled
+/// in the scenario, with their default ranges.
+fn application_knobs(metric: &Metric, scenario: &CheckedScenario) -> Vec<Knob> {
+    let [has_dns, has_locks] = [Component::Dns, Component::Locks].map(|c| metric.component == c);
     let (settings, mut knobs) = (scenario.settings(), Vec::new());
     let dns_ttl = current_value(&settings, "dns.ttl");
     for (path, value) in settings {
@@ -263,11 +345,12 @@ pub fn application_knobs(metrics: &[&Metric], scenario: &CheckedScenario) -> Vec
             ["locks", _, "retry_interval" | "renew_timeout"] => (has_locks, 0, u64::MAX),
             _ => continue,
         };
-        let knob = Knob { path, values: Vec::new() }.with_default_range(scenario);
-        if let (true, Ok(mut knob)) = (is_meant, knob) {
-            // Consul rejects or clamps other values.
-            knob.values
-                .retain(|v| parse_duration(v).is_ok_and(|v| (minimum..=maximum).contains(&v)));
+        if is_meant
+            && let Ok(mut knob) = (Knob { path, values: Vec::new() }).with_default_range(scenario)
+        {
+            // Consul rejects or clamps other values, and DNS and Patroni count in whole seconds.
+            let is_valid = |v: u64| (minimum..=maximum).contains(&v) && v.is_multiple_of(SECOND);
+            knob.values.retain(|value| parse_duration(value).is_ok_and(is_valid));
             knobs.extend(Some(knob).filter(|knob| !knob.values.is_empty()));
         }
     }
@@ -301,19 +384,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_goal_on_dns_or_locks_selects_their_settings() {
+    fn a_goal_selects_the_settings_that_affect_it() {
         let text = "version: 1\nname: k\nduration: 1m\ndns: {ttl: 5s}\nlocks: {job: {nodes: clients}}\n\
                     cluster: {preset: consul-lan, nodes: 5, consul: {servers: 3}}\n\
                     services: {web: {nodes: clients, check: {interval: 2s}}}\n";
         let checked = crate::Scenario::parse(text).expect("valid").check().expect("valid");
-        let has =
-            |metric, path| application_knobs(&[metric], &checked).iter().any(|k| k.path == path);
-        assert!(
-            has(&metrics::DNS_STALE_TIME, "dns.ttl")
-                && !has(&metrics::DNS_STALE_TIME, "locks.job.ttl")
-        );
-        assert!(has(&metrics::LOCKS_FAILOVER_TIME, "locks.job.lock_delay"));
-        assert!(application_knobs(&[&metrics::DETECTION_ALL], &checked).is_empty());
+        for (metric, wanted, unwanted) in [
+            (&metrics::DNS_STALE_TIME, "dns.ttl", "locks.job.ttl"),
+            (&metrics::LOCKS_FAILOVER_TIME, "locks.job.lock_delay", "dns.ttl"),
+            (&metrics::WRITES_OUTAGE, "raft_multiplier", "cluster.config.gossip_nodes"),
+            (&metrics::DETECTION_ALL, "cluster.config.probe_interval", "raft_multiplier"),
+        ] {
+            let knobs = knobs_for(&[metric], Product::Consul, &checked).expect("settings");
+            let has = |path| knobs.iter().any(|knob| knob.path == path);
+            assert!(has(wanted) && !has(unwanted), "{}: {knobs:?}", metric.name);
+        }
+        let locks = application_knobs(&metrics::LOCKS_FAILOVER_TIME, &checked);
+        assert!(locks.iter().flat_map(|knob| &knob.values).all(|value| !value.contains("ms")));
     }
 
     #[test]

@@ -1,55 +1,63 @@
 //! Searches for settings that improve a goal, pass all thresholds and harm nothing else by much.
 //!
-//! For each goal, a pattern search starts from the current settings (`search.rs`). Its result is
-//! then confirmed on seeds that the search did not use (`confirm.rs`). Scorecard metrics that have
-//! no threshold are *guarded*: see [`TuneRequest::max_regression`].
+//! For each goal, a pattern search starts from the current settings and uses the cheap conditions
+//! (`search.rs`). Its finalists then run under all conditions, on seeds that the search did not use
+//! (`confirm.rs`). Every scorecard metric is *guarded*: see [`TuneRequest::max_regression`].
 //!
 //! The result is determined by the request. Stored runs are reused, so an interrupted search
 //! resumes where it stopped.
 
 mod confirm;
-mod environment;
 mod evaluation;
 mod knob;
 mod search;
 mod trials;
 
-use std::path::Path;
+use std::{path::Path, rc::Rc};
 
 use serde_json::{Value, json};
-use wavetank_reports::{Report, Statistic, scorecard::Change};
+use wavetank_reports::{Report, ScenarioInfo, Statistic, scorecard::Change, terminal::Tone};
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::metrics::{self, Metric};
+use wavetank_sim_core::{
+    metrics::{self, Metric},
+    outcome::MetricKind,
+    threshold::{Aggregate, Threshold},
+};
 
 pub use evaluation::{Evaluation, EventRate, ThresholdResult};
-pub use knob::{application_knobs, knobs_of};
+pub use knob::{knobs_for, knobs_of};
 
 pub use crate::study::Knob;
 use crate::{
+    conditions::{self, CURRENT, Condition, Halt, MAX_REGRESSION, Matrix, Results, Seeds},
     output_folder::{FolderKind, OutputFolder},
     run::Options,
-    scenario::{Error, Scenario},
+    scenario::{Error, Scenario, scenario_info},
     study::{Store, VERSION},
 };
+use confirm::{Found, Rules};
 use search::Search;
-use trials::{CURRENT, Halt, Seeds, Trials};
+use trials::Trials;
 
 /// The default of [`TuneRequest::max_event_rate`].
 pub const MAX_EVENT_RATE: f64 = 1e-4;
 /// The value of [`TuneRequest::max_proof_runs`] for searches without `--fp-rate`.
 pub const MAX_PROOF_RUNS: usize = 3000;
-/// The default of [`TuneRequest::max_regression`].
-pub const MAX_REGRESSION: f64 = 2.0;
 /// Minimum number of seeds for a search.
 pub const MIN_SEEDS: usize = 4;
 /// Maximum number of goals, and therefore of options.
 pub const MAX_GOALS: usize = 3;
 /// The smallest improvement of a goal, as a fraction, that is worth a change.
 pub const MIN_GAIN: f64 = 0.05;
+/// Offset from the first search seed to the first fresh seed.
+pub const FRESH_SEED_OFFSET: u64 = 1_000_000_000;
+/// The most options that are shown although they fail the guard.
+const MAX_RISKY: usize = 2;
 
-/// The options that a search without goals looks for. Each uses the first of its metrics that is
-/// above zero with the current settings.
-const STANDARD_GOALS: [(&str, &[&Metric]); MAX_GOALS] = [
+/// The options that a search without goals looks for: the name, the metrics, and parts of the names of
+/// settings that hardly affect them. Each option uses the first of its metrics that is above zero with
+/// the current settings, in the first condition that has one.
+const STANDARD_GOALS: [(&str, &[&Metric], &[&str]); MAX_GOALS] = [
     (
         "faster",
         &[
@@ -58,11 +66,19 @@ const STANDARD_GOALS: [(&str, &[&Metric]); MAX_GOALS] = [
             &metrics::BROADCAST_T100,
             &metrics::DISSEMINATION_T100,
             &metrics::EVENT_T100,
-            &metrics::DETECTION_ALL,
         ],
+        &["probe_", "suspicion_", "indirect_checks"],
     ),
-    ("cheaper", &[&metrics::BANDWIDTH_NODE]),
-    ("tolerant", &[&metrics::FALSE_POSITIVES]),
+    (
+        "cheaper",
+        &[&metrics::BANDWIDTH_NODE],
+        &["gossip_", "probe_timeout", "suspicion_max", "indirect_checks"],
+    ),
+    (
+        "tolerant",
+        &[&metrics::FALSE_POSITIVES],
+        &["gossip_", "retransmit_mult", "push_pull_interval", "probe_timeout", "indirect_checks"],
+    ),
 ];
 
 /// The layout of a tuning directory.
@@ -91,12 +107,14 @@ pub struct TuneRequest {
     /// The metrics to optimize, with one option for each. If this is empty, the search looks for a
     /// faster, a cheaper and a more tolerant option.
     pub goals: Vec<Statistic>,
+    /// The names of the conditions to test. `scenario` is the timeline of `base`.
+    pub conditions: Vec<&'static str>,
     /// Number of seeds on which candidates are compared.
     pub seeds: usize,
     /// Maximum number of search runs. Confirming a candidate may take as many again.
     pub budget: usize,
-    /// The largest factor by which an option may worsen a scorecard metric that is neither its goal
-    /// nor the subject of a threshold.
+    /// The largest factor by which an option may worsen a scorecard metric in any condition. A
+    /// threshold replaces this limit for its metric, in the condition in which it is evaluated.
     pub max_regression: f64,
     /// Maximum rate, in events per node-hour, at which a zero-event threshold passes. No number of
     /// runs can prove that an event never occurs, so the fresh runs must instead bring the upper
@@ -114,12 +132,23 @@ impl TuneRequest {
             base,
             knobs,
             goals: Vec::new(),
+            conditions: [Condition::SCENARIO.name].into_iter().chain(conditions::names()).collect(),
             seeds: 8,
-            budget: 1500,
+            budget: 3000,
             max_regression: MAX_REGRESSION,
             max_event_rate: MAX_EVENT_RATE,
             max_proof_runs: Some(MAX_PROOF_RUNS),
         }
+    }
+
+    /// Returns the conditions, scaled to the current settings and long enough for each knob's range.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the request is invalid.
+    pub fn scaled_conditions(&self) -> Result<Vec<Condition>, Error> {
+        let current = self.base.check()?;
+        conditions::select(&self.conditions, &current, &validate(self)?)
     }
 }
 
@@ -132,15 +161,28 @@ pub struct TuneProgress {
     pub done: f64,
 }
 
-/// What the fresh seeds show about the thresholds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What the fresh seeds show about settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
-    /// All thresholds pass, and more seeds are unlikely to change that.
+    /// The guard and all thresholds pass, and more seeds are unlikely to change that.
     Confirmed,
-    /// All thresholds pass, but more seeds could make one fail.
+    /// They pass, but more seeds could make one fail, or a problem gets worse.
     Unconfirmed,
-    /// A threshold fails, or a guarded metric regresses too much.
+    /// A threshold or the guard fails.
     Failed,
+}
+
+/// A metric to optimize.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Goal {
+    /// The name of its option, such as `faster`.
+    pub name: String,
+    /// The metric.
+    pub statistic: Statistic,
+    /// The index of the condition in which it is measured.
+    pub condition: usize,
+    /// Parts of the names of settings that the search leaves alone.
+    ignored: &'static [&'static str],
 }
 
 /// Settings and their results.
@@ -148,33 +190,19 @@ pub enum Status {
 pub struct Choice {
     /// The column heading, such as `current` or `faster`.
     pub name: String,
-    /// The metric that these settings optimize, or `None` for the current settings.
-    pub goal: Option<Statistic>,
+    /// The goal of these settings, or `None` for the current settings.
+    pub goal: Option<Goal>,
+    /// The change of the goal from the current settings.
+    pub gain: Option<Change>,
     /// The keys and values that differ from the current settings.
     pub changes: Vec<(String, String)>,
-    /// The scorecard's runs. All choices have the same seeds, which are fresh unless the search was
-    /// interrupted.
+    /// The runs in the first condition. All choices have the same seeds, which are fresh unless the
+    /// search was interrupted.
     pub report: Report,
     /// The thresholds, evaluated on all fresh seeds of these settings.
     pub evaluation: Evaluation,
     /// The verdict of the fresh seeds.
     pub status: Status,
-    /// The problems that the current settings do not have, or have significantly less of, worst
-    /// first. Such settings never get a check mark.
-    pub worse_problems: Vec<Change>,
-    /// The network changes under which a threshold fails, such as `loss doubled`.
-    pub fragile: Vec<String>,
-}
-
-/// Settings that pass the thresholds but worsen a guarded metric too much.
-#[derive(Clone, Debug)]
-pub struct Rejected {
-    /// The keys and values that differ from the current settings.
-    pub changes: Vec<(String, String)>,
-    /// The effect on the goal.
-    pub gain: Change,
-    /// The largest regression.
-    pub regression: Change,
 }
 
 /// Settings that were compared on all search seeds.
@@ -182,8 +210,8 @@ pub struct Rejected {
 pub struct Candidate {
     /// The keys and values that differ from the current settings.
     pub changes: Vec<(String, String)>,
-    /// The value of each goal, which is infinite without data.
-    pub values: Vec<f64>,
+    /// The value of each goal, or `None` if it was not measured.
+    pub values: Vec<Option<f64>>,
     /// Whether all thresholds and guards pass, as far as they were tested.
     pub passed: bool,
 }
@@ -204,17 +232,20 @@ pub enum EndReason {
 /// The result of a search.
 #[derive(Debug)]
 pub struct TuneResult {
+    /// The name and the facts of the scenario.
+    pub scenario: ScenarioInfo,
     /// The goals that were searched.
-    pub goals: Vec<Statistic>,
+    pub goals: Vec<Goal>,
+    /// The index of the condition in which the thresholds are evaluated.
+    pub threshold_condition: usize,
     /// The current settings.
     pub current: Choice,
-    /// Up to one option per goal. An option improves its goal by at least [`MIN_GAIN`], unless the
-    /// current settings fail a threshold.
+    /// The alternatives. First comes up to one option per goal, which passes the guard and improves
+    /// the goal by at least [`MIN_GAIN`], unless the current settings fail a threshold. The others have
+    /// [`Status::Failed`]: they gain much more but fail the guard, or they come closest to passing.
     pub options: Vec<Choice>,
-    /// The settings closest to passing if nothing passes, or the best so far after an interrupt.
-    pub nearest: Option<Choice>,
-    /// Promising settings that the guard rejected.
-    pub rejected: Vec<Rejected>,
+    /// The effects of each of the `options` in each condition.
+    pub results: Results,
     /// The settings that were compared on all search seeds.
     pub candidates: Vec<Candidate>,
     /// The varied keys, each with its current value and all values that were allowed.
@@ -232,10 +263,15 @@ pub struct TuneResult {
 }
 
 impl TuneResult {
-    /// Returns the first option, or the current settings if there is none and they pass.
+    /// Returns the options that pass the guard and the thresholds.
+    pub fn recommended(&self) -> impl Iterator<Item = &Choice> {
+        self.options.iter().filter(|option| option.status != Status::Failed)
+    }
+
+    /// Returns the first recommended option, or the current settings if there is none and they pass.
     pub fn answer(&self) -> Option<&Choice> {
         let passes = self.current.status != Status::Failed && self.ended != EndReason::Stopped;
-        self.options.first().or(passes.then_some(&self.current))
+        self.recommended().next().or(passes.then_some(&self.current))
     }
 }
 
@@ -253,67 +289,194 @@ pub fn tune(
     out_of_time: &dyn Fn() -> bool,
     progress: &dyn Fn(TuneProgress),
 ) -> Result<Option<TuneResult>, Error> {
-    let checked = request.base.check()?;
-    validate(request)?;
+    let (checked, conditions) = (request.base.check()?, request.scaled_conditions()?);
     let output = folder.map(|folder| claim(folder, request, &checked)).transpose()?;
-    let store = folder.map(Store::new);
-    let mut trials = Trials::new(request, checked, options, store.as_ref());
-    if Halt::allow_stop(trials.run(&[CURRENT], Seeds::Search, request.seeds))?.is_none() {
-        return Ok(None);
-    }
-    trials.calibrate()?;
-    let goals = goals(request, &trials.report(CURRENT, Seeds::Search, request.seeds))?;
-    let mut search = Search::new(trials, out_of_time, progress);
-    let mut found: Vec<(usize, usize)> = Vec::new();
+    let (store, scenario) = (folder.map(Store::new), scenario_info(&checked));
+    let thresholds = checked.thresholds.clone();
+    let goals = request.goals.iter().map(|goal| goal.metric);
+    let wanted = goals.chain(thresholds.iter().map(|threshold| threshold.metric));
+    let seeds = [0, FRESH_SEED_OFFSET].map(|offset| checked.plan.seed.wrapping_add(offset));
+    let matrix = Matrix::new(conditions, wanted, seeds, options, store.as_ref());
+    let mut trials = Trials::new(request, checked, matrix);
+    let prepared = Halt::allow_stop(prepare(request, &mut trials.matrix, thresholds))?;
+    let Some((rules, max_event_rate)) = prepared else { return Ok(None) };
+    let mut search = Search::new(trials, rules, max_event_rate, out_of_time, progress);
+    let mut found = Vec::new();
     let mut find_all = || {
-        for (i, (name, goal)) in goals.iter().enumerate() {
-            search.begin(name, *goal, i, goals.len());
-            if let Some(trial) = search.optimize()?.filter(|t| found.iter().all(|f| f.0 != *t)) {
-                found.push((trial, i));
+        for stage in 0..search.rules.goals.len() {
+            found.push(search.optimize(stage)?);
+            if request.goals.is_empty() && search.is_urgent(found[stage])? {
+                found[..stage].fill(Found::default());
+                break;
             }
         }
-        search.finish(&found.iter().map(|(trial, _)| *trial).collect::<Vec<_>>())
+        let columns = search.columns(&found);
+        Ok((search.results(&columns)?, columns))
     };
-    if Halt::allow_stop(find_all())?.is_none() {
+    let (results, columns) = if let Some(finished) = Halt::allow_stop(find_all())? {
+        finished
+    } else {
         search.ended = EndReason::Stopped;
-    }
-
-    let nearest = search.nearest().filter(|_| found.is_empty());
-    let shown = found.iter().map(|(trial, _)| *trial).chain(nearest).chain([CURRENT]);
-    let (seeds, count) = search.trials.common_seeds(&shown.collect::<Vec<_>>());
-    let mut choice = |trial, name: &str, goal| search.choice(trial, name, goal, (seeds, count));
-    let option = |&(trial, i): &(usize, usize)| choice(trial, &goals[i].0, Some(goals[i].1));
-    let mut options: Vec<Choice> = found.iter().map(option).collect();
-    let current = choice(CURRENT, "current", None);
-    // If the current settings fail, an option may pass without earning a name such as "cheaper".
-    let improves = |option: &Choice| {
-        let change = |goal| Change::new(goal, [&current.report, &option.report]);
-        option.goal.is_some_and(|goal| change(goal).factor() <= 1.0 - MIN_GAIN)
+        let best = Column {
+            name: "best so far",
+            trial: search.center,
+            stage: search.stage,
+            defaults: None,
+        };
+        let columns = if best.trial == CURRENT { Vec::new() } else { vec![best] };
+        let Some(results) = Halt::allow_stop(search.results(&columns))? else { return Ok(None) };
+        (results, columns)
     };
-    if options.iter().any(improves) {
-        options.retain(improves);
-    } else if let Some(first) = options.first_mut() {
-        "recommended".clone_into(&mut first.name);
-        options.truncate(1);
+    let mut options: Vec<Choice> = Vec::new();
+    for (i, column) in columns.iter().enumerate() {
+        let goal = search.rules.goals[column.stage].clone();
+        let mut option = search.choice(column.trial, &results);
+        option.status = option.status.max(match results.verdict(i) {
+            _ if !column.name.is_empty() => Status::Failed,
+            Tone::Good => Status::Confirmed,
+            Tone::Plain => Status::Unconfirmed,
+            Tone::Bad => Status::Failed,
+        });
+        let condition = search.trials.matrix.conditions[goal.condition].name;
+        let own = results.findings(i).filter(|found| found.condition.name == condition);
+        option.gain = own.map(|found| found.effect.change).find(|c| c.statistic == goal.statistic);
+        // If the current settings fail, an option may pass without earning a name such as "cheaper".
+        let improves = option.gain.is_some_and(|gain| gain.factor() < 1.0);
+        let name = match column.name {
+            "" if column.defaults == Some(column.trial) => "repair",
+            "" if improves => &goal.name,
+            "" => "recommended",
+            "risky"
+                if columns[..i].iter().all(|other| other.stage != column.stage)
+                    && request.goals.is_empty() =>
+            {
+                &goal.name
+            }
+            name => name,
+        };
+        let repeats = options.iter().filter(|other| other.name.starts_with(name)).count();
+        option.name =
+            if repeats == 0 { name.to_owned() } else { format!("{name} {}", repeats + 1) };
+        options.push(Choice { goal: Some(goal), ..option });
     }
-    let goals: Vec<Statistic> = goals.iter().map(|(_, goal)| *goal).collect();
     Ok(Some(TuneResult {
+        scenario,
+        threshold_condition: search.trials.matrix.thresholds.1,
         options,
-        current,
-        nearest: nearest.map(|trial| choice(trial, "closest", goals.first().copied())),
-        candidates: search.candidates(&goals),
-        rejected: search.rejected,
+        current: search.choice(CURRENT, &results),
+        results,
+        candidates: search.candidates(),
         knobs: search.trials.knobs_with_current_values(),
-        tried: search.trials.all.iter().filter(|trial| !trial.runs[0].is_empty()).count(),
+        tried: search.trials.all.len(),
         ended: search.ended,
-        runs: search.trials.run_counts.iter().sum(),
-        search_runs: search.trials.run_counts[0],
-        goals,
+        runs: search.trials.matrix.run_counts.iter().sum(),
+        search_runs: search.trials.matrix.run_counts[0],
+        goals: search.rules.goals,
         folder: output,
     }))
 }
 
-fn validate(request: &TuneRequest) -> Result<(), Error> {
+/// A column of the result.
+#[derive(Clone, Copy)]
+struct Column {
+    /// The heading of settings that are not recommended, or empty for an option.
+    name: &'static str,
+    trial: usize,
+    /// The index of the goal.
+    stage: usize,
+    /// The trial that can excuse its regressions.
+    defaults: Option<usize>,
+}
+
+impl Search<'_> {
+    /// Returns the columns for what was found for each goal: repairs, then the options that clearly
+    /// pass the guard, the other options, and the settings that fail.
+    fn columns(&self, found: &[Found]) -> Vec<Column> {
+        let of = |name, trial: fn(&Found) -> Option<usize>| {
+            let column = |(stage, found): (usize, &Found)| {
+                Some(Column { name, trial: trial(found)?, stage, defaults: found.defaults })
+            };
+            found.iter().enumerate().filter_map(column).collect::<Vec<Column>>()
+        };
+        let mut all = of("", |found| found.option);
+        let is_clear = |c: &Column| self.verdicts.get(&(c.trial, c.defaults)) == Some(&Tone::Good);
+        all.sort_by_key(|column| (column.defaults.is_none(), !is_clear(column)));
+        let mut risky = of("risky", |found| found.risky);
+        risky.sort_by_key(|column| found[column.stage].option.is_some());
+        risky.truncate(MAX_GOALS.saturating_sub(all.len()).clamp(1, MAX_RISKY));
+        all.extend(risky);
+        if all.iter().all(|column| !column.name.is_empty())
+            && self.statuses[&CURRENT] == Status::Failed
+        {
+            let (trial, stage, defaults) = (self.center, self.stage, self.defaults);
+            all.push(Column { name: "closest", trial, stage, defaults });
+        }
+        let mut seen = vec![CURRENT];
+        all.retain(|column| {
+            let is_new = !seen.contains(&column.trial);
+            seen.push(column.trial);
+            is_new
+        });
+        all
+    }
+
+    /// Compares the columns with the current settings in every condition. After an interrupt, only the
+    /// finished runs of the search are used.
+    fn results(&mut self, columns: &[Column]) -> Result<Results, Halt> {
+        let (mut conditions, count) = (Vec::new(), self.trials.matrix.conditions.len());
+        for condition in 0..count {
+            let phrase = self.trials.matrix.conditions[condition].phrase;
+            let done = 1.0 + condition as f64 / count as f64;
+            self.announce_step(&format!("comparing the options {phrase}"), done);
+            let rule = |column: &Column| (column.trial, self.rules.of(condition, column.defaults));
+            let variants: Vec<_> = columns.iter().map(rule).collect();
+            let (matrix, pinned) = (&mut self.trials.matrix, self.rules.of(condition, None).wanted);
+            if self.ended != EndReason::Stopped {
+                conditions.push(matrix.results(condition, &variants, pinned)?);
+                continue;
+            }
+            let trials = columns.iter().map(|column| column.trial).chain([CURRENT]);
+            let runs = trials.map(|trial| matrix.runs(trial, condition, Seeds::Search).len()).min();
+            if let Some(runs @ 1..) = runs {
+                conditions.push(matrix.results_on(
+                    condition,
+                    &variants,
+                    pinned,
+                    (Seeds::Search, runs),
+                )?);
+            }
+        }
+        Ok(Results { conditions })
+    }
+
+    /// Returns a trial with the verdict on its thresholds, under the name `current`.
+    fn choice(&mut self, trial: usize, results: &Results) -> Choice {
+        let seeds = if self.ended == EndReason::Stopped { Seeds::Search } else { Seeds::Fresh };
+        let mut evaluation = self.evaluate(trial, seeds, usize::MAX);
+        let on_search_seeds = self.evaluate(trial, Seeds::Search, usize::MAX);
+        if evaluation.holds() && !on_search_seeds.holds() {
+            evaluation = on_search_seeds;
+        }
+        let status = match self.statuses.get(&trial) {
+            _ if !evaluation.holds() => Status::Failed,
+            status => status.copied().unwrap_or(Status::Unconfirmed),
+        };
+        let runs = results.conditions.first().map_or(0, |first| first.runs);
+        Choice {
+            name: "current".to_owned(),
+            goal: None,
+            gain: None,
+            changes: self.trials.all[trial].changes.clone(),
+            report: (*self.trials.matrix.report(trial, 0, seeds, runs)).clone(),
+            evaluation,
+            status,
+        }
+    }
+}
+
+/// Checks a request, and returns the scenario at both ends of each knob's range.
+fn validate(request: &TuneRequest) -> Result<Vec<CheckedScenario>, Error> {
+    let mut ends = Vec::new();
     let refused = |text: String| Err(Error::Usage(text));
     if request.goals.len() > MAX_GOALS {
         return refused(format!("too many goals; use at most {MAX_GOALS}"));
@@ -329,45 +492,113 @@ fn validate(request: &TuneRequest) -> Result<(), Error> {
         {
             return refused(format!("cannot tune {path}: it is not a cluster setting"));
         }
-        // Both ends of the range must make a valid scenario.
         for value in values.first().into_iter().chain(values.last()) {
-            request.base.clone().with_settings(&[(path.clone(), value.clone())]).check()?;
+            ends.push(
+                request.base.clone().with_settings(&[(path.clone(), value.clone())]).check()?,
+            );
         }
     }
-    Ok(())
+    Ok(ends)
 }
 
-/// Returns the name and metric of each option. Fails if a threshold or goal has no data in the
-/// report of the current settings.
-fn goals(request: &TuneRequest, current: &Report) -> Result<Vec<(String, Statistic)>, Error> {
-    for verdict in &current.thresholds {
-        if let Some(why) = current.metric(&verdict.metric).why_no_data() {
-            let (metric, expression) = (&verdict.metric, &verdict.expression);
-            let text = format!("no data for {metric}, so `{expression}` cannot pass: {why}");
-            return Err(Error::Usage(text));
+/// Runs the current settings to find the condition of the thresholds and of each goal. Returns the
+/// rules, and the rate that zero-event thresholds allow.
+fn prepare(
+    request: &TuneRequest,
+    matrix: &mut Matrix<'_>,
+    thresholds: Vec<Threshold>,
+) -> Result<(Rules, f64), Halt> {
+    let refused = |text: String| Halt::Failed(Error::Usage(text));
+    let has_scenario = matrix.conditions[0] == Condition::SCENARIO;
+    let lacking = |report: &Report| {
+        thresholds.iter().find_map(|t| Some((t, report.view(t.metric).why_no_data()?)))
+    };
+    // Thresholds belong to the user's scenario, if there is one. A limit on a problem is not meant for
+    // a condition that causes the problem on purpose.
+    let metrics: Vec<_> = thresholds.iter().map(|t| t.metric).filter(|m| !m.is_problem()).collect();
+    let found =
+        find(request, matrix, &metrics, &|report| has_scenario || lacking(report).is_none())?;
+    let limited = found.map_or(0, |(condition, _)| condition);
+    matrix.run(&[CURRENT], &[limited], Seeds::Search, request.seeds)?;
+    let report = matrix.report(CURRENT, limited, Seeds::Search, request.seeds);
+    if let Some((Threshold { metric, expression, .. }, why)) = lacking(&report) {
+        let name = metric.name;
+        return Err(refused(format!("no data for {name}, so `{expression}` cannot pass: {why}")));
+    }
+    let mut goals = Vec::new();
+    for (name, metrics, ignored) in STANDARD_GOALS.into_iter().filter(|_| request.goals.is_empty())
+    {
+        let statistic = |report: &Report| {
+            let as_count = |s: Statistic| match s.aggregate {
+                Aggregate::Rate => Statistic { aggregate: Aggregate::Count, ..s },
+                _ => s,
+            };
+            let mut all = metrics.iter().copied().map(Statistic::default_for).map(as_count);
+            all.find(|statistic| can_improve(statistic, report))
+        };
+        if let Some((condition, report)) =
+            find(request, matrix, metrics, &|r| statistic(r).is_some())?
+        {
+            // In the user's scenario, any setting may be the one that matters.
+            let is_own = has_scenario && (condition == 0 || !thresholds.is_empty());
+            let ignored = if is_own { &[] } else { ignored };
+            let goal = |statistic| Goal { name: name.to_owned(), statistic, condition, ignored };
+            goals.extend(statistic(&report).map(goal));
         }
     }
-    if let Some(goal) = request.goals.iter().find(|goal| goal.value(current).is_none()) {
-        return Err(Error::Usage(format!(
-            "the scenario produces no data for the goal {goal}; add a timeline event to measure, \
-             or choose another goal"
-        )));
+    for (i, &statistic) in request.goals.iter().enumerate() {
+        let metric = [statistic.metric];
+        let found = match find(request, matrix, &metric, &|report| can_improve(&statistic, report))?
+        {
+            None => find(request, matrix, &metric, &|report| statistic.value(report).is_some())?,
+            found => found,
+        };
+        let Some((condition, _)) = found else {
+            return Err(refused(format!(
+                "no condition produces data for the goal {statistic}; add a timeline event to \
+                 measure, or choose another goal"
+            )));
+        };
+        let name =
+            if request.goals.len() == 1 { "tuned".to_owned() } else { format!("option {}", i + 1) };
+        goals.push(Goal { name, statistic, condition, ignored: &[] });
     }
-    Ok(match request.goals[..] {
-        [] => {
-            let standard = STANDARD_GOALS.iter().filter_map(|(name, metrics)| {
-                let mut statistics = metrics.iter().copied().map(Statistic::default_for);
-                let statistic =
-                    statistics.find(|statistic| statistic.value(current) > Some(0.0))?;
-                Some(((*name).to_owned(), statistic))
-            });
-            standard.collect()
+    let rate = confirm::event_rate(request, &thresholds, &report.runs).map_err(Halt::Failed)?;
+    matrix.set_thresholds(thresholds, limited);
+    let count = matrix.conditions.len();
+    Ok((Rules::new(goals, request.max_regression, count, &matrix.thresholds), rate))
+}
+
+/// Returns the first condition whose report of the current settings meets a test. The user's scenario
+/// comes first, and then the conditions that are meant for the metrics.
+fn find(
+    request: &TuneRequest,
+    matrix: &mut Matrix<'_>,
+    metrics: &[&Metric],
+    test: &dyn Fn(&Report) -> bool,
+) -> Result<Option<(usize, Rc<Report>)>, Halt> {
+    let mut order: Vec<usize> = (0..matrix.conditions.len()).collect();
+    order.sort_by_key(|&i| {
+        let condition = &matrix.conditions[i];
+        let is_meant = metrics.iter().any(|metric| condition.topics.contains(&metric.topic));
+        (*condition != Condition::SCENARIO, !is_meant)
+    });
+    for condition in order {
+        matrix.run(&[CURRENT], &[condition], Seeds::Search, request.seeds)?;
+        let report = matrix.report(CURRENT, condition, Seeds::Search, request.seeds);
+        if test(&report) {
+            return Ok(Some((condition, report)));
         }
-        [goal] => vec![("recommended".to_owned(), goal)],
-        ref goals => {
-            goals.iter().zip(1..).map(|(goal, n)| (format!("option {n}"), *goal)).collect()
-        }
-    })
+    }
+    Ok(None)
+}
+
+/// Returns whether a report has enough of a metric for settings to improve it. A few events are not.
+fn can_improve(statistic: &Statistic, report: &Report) -> bool {
+    let is_counter = statistic.metric.kind == MetricKind::Counter;
+    let is_frequent =
+        2 * report.view(statistic.metric).runs_with_events() >= report.runs.len() as u64;
+    statistic.value(report) > Some(0.0) && (!is_counter || is_frequent)
 }
 
 /// Locks a directory for a search. It may already contain runs of the same scenario.
@@ -385,6 +616,7 @@ fn claim(
         "scenario": checked.hash,
         "seed": checked.plan.seed,
         "seeds": request.seeds,
+        "conditions": request.conditions,
         "knobs": knobs.collect::<Vec<Value>>(),
         "goals": request.goals.iter().map(ToString::to_string).collect::<Vec<String>>(),
     });
@@ -392,7 +624,7 @@ fn claim(
         Ok(text) if serde_json::from_str::<Value>(&text).ok().as_ref() != Some(&description) => {
             return Err(Error::Usage(format!(
                 "{} contains a different tuning session (the scenario, varied settings, goals, \
-                 seeds or version differ); choose a new directory with --out",
+                 conditions, seeds or version differ); choose a new directory with --out",
                 folder.display()
             )));
         }

@@ -1,73 +1,29 @@
-//! The settings that a search has considered, with their runs. All settings use the same seeds, and
-//! none runs twice with the same seed.
+//! The settings that a search has considered: points on the grid of the knobs' values.
 
-use std::{collections::BTreeMap, rc::Rc};
+use std::collections::BTreeMap;
 
 use wavetank_applications::Config;
-use wavetank_reports::{
-    Report,
-    report::{OrderedMap, Run},
-    scorecard,
-};
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::metrics::Metric;
 
-use super::{
-    Evaluation, Knob, TuneRequest, confirm, environment::EnvironmentChange, knob::current_value,
-};
-use crate::{
-    run::Options,
-    scenario::Error,
-    study::{Job, Store, report, run_all, run_all_or_abort},
-};
+use super::{Knob, TuneRequest, knob::current_value};
+use crate::conditions::{CURRENT, Matrix};
 
-/// The index of the trial with the current settings.
-pub(super) const CURRENT: usize = 0;
-/// Offset from the first search seed to the first fresh seed.
-const FRESH_SEED_OFFSET: u64 = 1_000_000_000;
-/// A run is aborted once its effects (`Outcome::effects`) exceed this multiple of the busiest run
-/// with the current settings.
-const MAX_EFFECTS_FACTOR: u64 = 10;
+/// Pairs of settings that can move together. The second is scaled by the first one's factor raised
+/// to this power, which keeps the length of a broadcast or of a suspicion the same.
+const COUPLED: [(&str, &str, f64); 3] = [
+    ("gossip_interval", "retransmit_mult", -1.0),
+    ("gossip_nodes", "retransmit_mult", 1.0),
+    ("probe_interval", "suspicion_mult", -1.0),
+];
+/// Up to this number of combinations, all of them are neighbors.
+const SMALL_GRID: usize = 50;
 
-/// The two sets of seeds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Seeds {
-    /// The seeds on which candidates are compared.
-    Search,
-    /// The seeds on which a candidate is confirmed.
-    Fresh,
-}
-
-/// The reason why a search cannot continue.
-pub(super) enum Halt {
-    /// The user interrupted it.
-    Stopped,
-    /// A run failed.
-    Failed(Error),
-}
-
-impl Halt {
-    /// Converts an interrupt to `None`.
-    pub fn allow_stop<T>(result: Result<T, Self>) -> Result<Option<T>, Error> {
-        match result {
-            Ok(value) => Ok(Some(value)),
-            Err(Self::Stopped) => Ok(None),
-            Err(Self::Failed(error)) => Err(error),
-        }
-    }
-}
-
-/// Valid settings with their runs.
+/// Valid settings.
 pub(super) struct Trial {
     /// The index of each knob's value.
     pub positions: Vec<usize>,
     /// The keys and values that differ from the current settings.
     pub changes: Vec<(String, String)>,
-    checked: CheckedScenario,
-    /// The runs in seed order, indexed by [`Seeds`].
-    pub runs: [Vec<Run>; 2],
-    /// Whether a run had far more activity than those of the current settings.
-    pub aborted: bool,
 }
 
 /// All trials of a search.
@@ -76,68 +32,44 @@ pub(super) struct Trials<'a> {
     /// The knobs, each with the current value among its values.
     pub knobs: Vec<Knob>,
     pub all: Vec<Trial>,
-    /// The number of nodes with the current settings.
-    pub slots: u32,
-    /// The number of runs so far, including stored ones, indexed by [`Seeds`].
-    pub run_counts: [usize; 2],
-    /// The allowed rate of a zero-event threshold, per node-hour.
-    pub max_event_rate: f64,
+    /// The runs. Each trial is the variant with the same index.
+    pub matrix: Matrix<'a>,
+    /// The scenario with the current settings.
+    current: CheckedScenario,
     /// The trial at each position, or `None` if those settings are invalid.
     by_positions: BTreeMap<Vec<usize>, Option<usize>>,
-    /// Reports by trial, set of seeds and number of runs.
-    reports: BTreeMap<(usize, Seeds, usize), Rc<Report>>,
-    /// The names of the metrics that runs keep.
-    metrics: Vec<&'static str>,
-    max_effects: u64,
-    options: Options<'a>,
-    store: Option<&'a Store>,
 }
 
 impl<'a> Trials<'a> {
-    /// Creates the trial of the current settings, which are `checked`.
-    pub fn new(
-        request: &'a TuneRequest,
-        checked: CheckedScenario,
-        options: Options<'a>,
-        store: Option<&'a Store>,
-    ) -> Self {
-        let (settings, mut knobs) = (checked.settings(), request.knobs.clone());
+    /// Creates the trial of the current settings.
+    pub fn new(request: &'a TuneRequest, current: CheckedScenario, mut matrix: Matrix<'a>) -> Self {
+        let (settings, mut knobs) = (current.settings(), request.knobs.clone());
         let include = |knob: &mut Knob| {
             knob.include(
                 &current_value(&settings, &knob.path).unwrap_or_else(|| "unset".to_owned()),
             )
         };
         let positions: Vec<usize> = knobs.iter_mut().map(include).collect();
-        let statistics = scorecard::inputs().chain(request.goals.iter().map(|goal| goal.metric));
-        let needed = statistics.chain(checked.thresholds.iter().map(|threshold| threshold.metric));
-        let with_parts = |metric: &'static Metric| {
-            metric.whole().into_iter().flatten().map(|part| part.name).chain([metric.name])
-        };
+        matrix.add(request.base.clone());
         Self {
             request,
             knobs,
-            metrics: needed.flat_map(with_parts).collect(),
             by_positions: [(positions.clone(), Some(CURRENT))].into(),
-            slots: checked.plan.cluster.slots(),
-            all: vec![Trial::new(positions, Vec::new(), checked)],
-            run_counts: [0; 2],
-            max_event_rate: request.max_event_rate,
-            reports: BTreeMap::new(),
-            max_effects: u64::MAX,
-            options,
-            store,
+            all: vec![Trial { positions, changes: Vec::new() }],
+            matrix,
+            current,
         }
     }
 
-    /// Derives the limits of the search from the runs of the current settings.
-    pub fn calibrate(&mut self) -> Result<(), Error> {
-        let Trial { checked, runs: [runs, _], .. } = &self.all[CURRENT];
-        if runs.iter().all(|run| !run.ended_early()) {
-            let effects = runs.iter().map(|run| run.effects).max().unwrap_or(0);
-            self.max_effects = MAX_EFFECTS_FACTOR * effects;
+    /// Returns the trial at these positions. A tuned `probe_timeout` is lowered until it fits.
+    pub fn near(&mut self, mut positions: Vec<usize>) -> Option<usize> {
+        loop {
+            if let Some(trial) = self.at(positions.clone()) {
+                return Some(trial);
+            }
+            let timeout = self.knob("probe_timeout")?;
+            positions[timeout] = positions[timeout].checked_sub(1)?;
         }
-        self.max_event_rate = confirm::event_rate(self.request, &checked.thresholds, runs)?;
-        Ok(())
     }
 
     /// Returns the trial at these positions, or `None` if the settings are invalid.
@@ -150,14 +82,86 @@ impl<'a> Trials<'a> {
         let change =
             |k: usize| (self.knobs[k].path.clone(), self.knobs[k].values[positions[k]].clone());
         let changes: Vec<(String, String)> = moved.map(change).collect();
-        let checked = self.request.base.clone().with_settings(&changes).check().ok();
-        let checked = checked.filter(|checked| self.leaves_time_for_indirect_probes(checked));
-        let index = checked.map(|checked| {
-            self.all.push(Trial::new(positions.clone(), changes, checked));
-            self.all.len() - 1
+        let scenario = self.request.base.clone().with_settings(&changes);
+        let is_valid = scenario.check().is_ok_and(|c| self.leaves_time_for_indirect_probes(&c));
+        let index = is_valid.then(|| {
+            self.all.push(Trial { positions: positions.clone(), changes });
+            self.matrix.add(scenario)
         });
         self.by_positions.insert(positions, index);
         index
+    }
+
+    /// Returns the trial that is closest to the product's defaults.
+    pub fn defaults(&mut self) -> Option<usize> {
+        let knobs = self.knobs.iter().zip(&self.all[CURRENT].positions);
+        let positions = knobs.map(|(knob, &at)| knob.toward_default(at, &self.current)).collect();
+        self.near(positions)
+    }
+
+    /// Returns the trials one stride away from a trial, or all trials if there are only a few. A
+    /// stride is a knob's number of values divided by `divisor`. Knobs with an `ignored` name stay.
+    pub fn neighbors(&mut self, trial: usize, divisor: usize, ignored: &[&str]) -> Vec<usize> {
+        let sizes: Vec<usize> = self.knobs.iter().map(|knob| knob.values.len()).collect();
+        let grid = sizes.iter().fold(1_usize, |all, size| all.saturating_mul(*size));
+        let mut all: Vec<Vec<usize>> = Vec::new();
+        if grid <= SMALL_GRID {
+            let digit =
+                |rest: &mut usize, size: &usize| Some(std::mem::replace(rest, *rest / size) % size);
+            all.extend((0..grid).map(|index| sizes.iter().scan(index, digit).collect::<Vec<_>>()));
+        } else {
+            let from = &self.all[trial].positions;
+            let is_free =
+                |knob: usize| !ignored.iter().any(|name| self.knobs[knob].path.contains(name));
+            for (knob, size) in sizes.iter().enumerate().filter(|(knob, _)| is_free(*knob)) {
+                let (at, stride) = (from[knob], (size / divisor).max(1));
+                let origin = self.all[CURRENT].positions[knob];
+                for to in [at.saturating_sub(stride), (at + stride).min(size - 1), origin] {
+                    all.push([&from[..knob], &[to], &from[knob + 1..]].concat());
+                    all.extend(self.coupled_move(from, knob, to));
+                }
+            }
+        }
+        self.distinct(all)
+    }
+
+    /// Returns the positions after a knob has moved and its [partner](COUPLED) has made up for it.
+    fn coupled_move(&self, from: &[usize], knob: usize, to: usize) -> Option<Vec<usize>> {
+        let (_, name, power) = COUPLED.iter().find(|pair| self.knob(pair.0) == Some(knob))?;
+        let (moved, other) = (&self.knobs[knob], self.knob(name)?);
+        let factor = libm::pow(moved.number(to)? / moved.number(from[knob])?, *power);
+        let partner = &self.knobs[other];
+        let wanted = factor * partner.number(from[other])?;
+        let mut positions = from.to_vec();
+        (positions[knob], positions[other]) =
+            (to, partner.closest(0..partner.values.len(), wanted)?);
+        Some(positions)
+    }
+
+    /// Returns the milder forms of a trial: without one of its changes from `origin`, or with half of
+    /// each.
+    pub fn milder(&mut self, trial: usize, origin: usize) -> Vec<usize> {
+        let [from, to] = [trial, origin].map(|trial| &self.all[trial].positions);
+        let without = |knob: usize| [&from[..knob], &[to[knob]], &from[knob + 1..]].concat();
+        let half = |(&a, &b): (&usize, &usize)| {
+            if a > b { a - (a - b).div_ceil(2) } else { a + (b - a).div_ceil(2) }
+        };
+        let halfway = from.iter().zip(to).map(half).collect();
+        let mut all = self.distinct((0..from.len()).map(without).chain([halfway]).collect());
+        all.retain(|other| ![trial, CURRENT].contains(other));
+        all
+    }
+
+    fn distinct(&mut self, positions: Vec<Vec<usize>>) -> Vec<usize> {
+        let mut trials: Vec<usize> = positions.into_iter().filter_map(|at| self.near(at)).collect();
+        trials.sort_unstable();
+        trials.dedup();
+        trials
+    }
+
+    /// Returns the index of the knob for a setting.
+    fn knob(&self, name: &str) -> Option<usize> {
+        self.knobs.iter().position(|knob| knob.path.ends_with(name))
     }
 
     /// Returns whether `probe_timeout` leaves time for indirect probes.
@@ -169,96 +173,11 @@ impl<'a> Trials<'a> {
         let is_knob = self.knobs.iter().any(|knob| knob.path.ends_with("probe_timeout"));
         let fifths = if is_knob { 3 } else { 5 };
         let timers = |config: &Config| (config.probe_timeout, config.probe_interval);
-        let current = &self.all[CURRENT].checked.plan.cluster.configs;
+        let current = &self.current.plan.cluster.configs;
         checked.plan.cluster.configs.iter().map(timers).all(|(timeout, interval)| {
             let is_unchanged = current.iter().any(|config| timers(config) == (timeout, interval));
             is_unchanged || interval == 0 || 5 * timeout <= fifths * interval
         })
-    }
-
-    /// Runs each trial until it has `count` runs on a set of seeds, unless it is aborted.
-    pub fn run(&mut self, trials: &[usize], seeds: Seeds, count: usize) -> Result<(), Halt> {
-        let mut trials: Vec<usize> =
-            trials.iter().copied().filter(|&t| !self.all[t].aborted).collect();
-        trials.sort_unstable();
-        trials.dedup();
-        let missing =
-            |&t: &usize| (self.all[t].runs[seeds as usize].len()..count).map(move |n| (t, n));
-        let wanted: Vec<(usize, usize)> = trials.iter().flat_map(missing).collect();
-        let job = |&(trial, nth): &(usize, usize)| {
-            let checked = &self.all[trial].checked;
-            Job::new(&checked.plan, &checked.hash, self.seed(seeds, nth))
-        };
-        let jobs: Vec<Job<'_>> = wanted.iter().map(job).collect();
-        let max_effects = if seeds == Seeds::Search { self.max_effects } else { u64::MAX };
-        let abort = |job: usize, effects| wanted[job].0 != CURRENT && effects > max_effects;
-        let done = run_all_or_abort(&jobs, self.options, self.store, &abort, &mut Vec::new());
-        let done = done.map_err(Halt::Failed)?;
-        if done.len() < jobs.len() {
-            return Err(Halt::Stopped);
-        }
-        self.run_counts[seeds as usize] += done.len();
-        for (job, run) in done {
-            let trial = &mut self.all[wanted[job].0];
-            trial.aborted |= run.is_none();
-            trial.runs[seeds as usize].extend(run.map(|run| keep_metrics(run, &self.metrics)));
-        }
-        Ok(())
-    }
-
-    fn seed(&self, seeds: Seeds, nth: usize) -> u64 {
-        let offset = if seeds == Seeds::Fresh { FRESH_SEED_OFFSET } else { 0 };
-        self.all[CURRENT].checked.plan.seed.wrapping_add(offset + nth as u64)
-    }
-
-    /// Returns the network changes under which a trial fails a threshold on the search seeds.
-    pub fn failing_environments(&mut self, trial: usize) -> Result<Vec<String>, Halt> {
-        let (checked, mut failing) = (&self.all[trial].checked, Vec::new());
-        if checked.thresholds.is_empty() {
-            return Ok(failing);
-        }
-        for change in EnvironmentChange::standard(&checked.plan.network) {
-            let mut plan = checked.plan.clone();
-            plan.network = change.apply(&plan.network);
-            let hash = blake3::hash(format!("{} {}", checked.hash, change.name()).as_bytes());
-            let hash = format!("blake3:{}", hash.to_hex());
-            let job = |nth| Job::new(&plan, &hash, self.seed(Seeds::Search, nth));
-            let jobs: Vec<Job<'_>> = (0..self.request.seeds).map(job).collect();
-            let done = run_all(&jobs, self.options, self.store, &mut Vec::new());
-            let done = done.map_err(Halt::Failed)?;
-            if done.len() < jobs.len() {
-                return Err(Halt::Stopped);
-            }
-            self.run_counts[Seeds::Fresh as usize] += done.len();
-            let runs = done.into_iter().map(|(_, run)| run).collect();
-            if !Evaluation::of(&report(checked, runs), jobs.len(), self.max_event_rate).holds() {
-                failing.push(change.name());
-            }
-        }
-        Ok(failing)
-    }
-
-    /// Returns the report of a trial's first `count` runs on a set of seeds.
-    pub fn report(&mut self, trial: usize, seeds: Seeds, count: usize) -> Rc<Report> {
-        let Trial { checked, runs, .. } = &self.all[trial];
-        let runs = &runs[seeds as usize];
-        let runs = &runs[..count.min(runs.len())];
-        let build = || Rc::new(report(checked, runs.to_vec()));
-        Rc::clone(self.reports.entry((trial, seeds, runs.len())).or_insert_with(build))
-    }
-
-    /// Evaluates the thresholds on a trial's first `count` runs on a set of seeds.
-    pub fn evaluate(&mut self, trial: usize, seeds: Seeds, count: usize) -> Evaluation {
-        Evaluation::of(&self.report(trial, seeds, count), self.request.seeds, self.max_event_rate)
-    }
-
-    /// Returns the most runs that all these trials have, preferring fresh seeds.
-    pub fn common_seeds(&self, trials: &[usize]) -> (Seeds, usize) {
-        let common = |seeds: Seeds| {
-            let counts = trials.iter().map(|&trial| self.all[trial].runs[seeds as usize].len());
-            (seeds, counts.min().unwrap_or(0))
-        };
-        Some(common(Seeds::Fresh)).filter(|found| found.1 > 0).unwrap_or(common(Seeds::Search))
     }
 
     /// Returns each knob with its current value.
@@ -266,22 +185,4 @@ impl<'a> Trials<'a> {
         let knobs = self.knobs.iter().zip(&self.all[CURRENT].positions);
         knobs.map(|(knob, &position)| (knob.clone(), knob.values[position].clone())).collect()
     }
-}
-
-impl Trial {
-    fn new(
-        positions: Vec<usize>,
-        changes: Vec<(String, String)>,
-        checked: CheckedScenario,
-    ) -> Self {
-        Self { positions, changes, checked, runs: Default::default(), aborted: false }
-    }
-}
-
-/// Removes all other metrics from a run, because a search can keep thousands of runs.
-fn keep_metrics(mut run: Run, names: &[&str]) -> Run {
-    run.metrics.retain(|name, _| names.contains(&name.as_str()));
-    run.levels.retain(|name, _| names.contains(&name.as_str()));
-    run.origins = OrderedMap::default();
-    run
 }

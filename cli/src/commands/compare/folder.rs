@@ -21,7 +21,7 @@ use crate::exit::Failure;
 pub const COMPARE_FOLDER: FolderKind = FolderKind {
     what: "comparison directory",
     marker: "compare.json",
-    schema: "wavetank.compare/",
+    schema: "wavetank.compare",
     files: &[
         "compare.md",
         "compare.html",

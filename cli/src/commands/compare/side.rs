@@ -5,7 +5,7 @@ use std::path::Path;
 use wavetank::{
     Scenario, ScenarioReport,
     config_files::{File, Imported, Product, guess},
-    scenarios::{self, files::read_text},
+    scenarios::{self, files::read_text, idle_text, presets},
 };
 
 use super::{Args, DEFAULT_SEEDS};
@@ -23,6 +23,10 @@ pub struct Side {
     pub label: String,
     /// The saved report, if the argument is one. Such a side is not simulated.
     pub report: Option<ScenarioReport>,
+    /// The scenario to simulate, unless the argument is a report.
+    pub scenario: Option<Scenario>,
+    /// Whether the side has a scenario or results of its own, and not only settings.
+    pub has_timeline: bool,
     /// The scenario, if known.
     pub checked: Option<scenarios::CheckedScenario>,
 }
@@ -32,21 +36,31 @@ pub struct Side {
 enum Input {
     Report(Box<ScenarioReport>),
     Product(Box<Imported>),
+    Preset(&'static str),
     Scenario(Box<Scenario>),
+}
+
+/// The scenario in which a configuration or a preset runs.
+enum Base {
+    Scenario(Box<Scenario>),
+    /// The default scenario of `wavetank run`.
+    Default,
+    /// A cluster without a timeline, for the standard conditions.
+    Idle,
 }
 
 /// Reads and validates both sides.
 pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
-    if args.a == "-" && args.b.as_deref() == Some("-") {
+    if args.a() == "-" && args.b.as_deref() == Some("-") {
         return Err(Failure::Usage("only one of A and B can be read from stdin".to_owned()));
     }
-    let a = read_input(&args.a, args.b.as_deref(), &args.product_choice, screen)?;
+    let a = read_input(args.a(), args.b.as_deref(), &args.product_choice, screen)?;
     let b = args
         .b
         .as_deref()
-        .map(|b| read_input(b, Some(&args.a), &args.product_choice, screen))
+        .map(|b| read_input(b, Some(args.a()), &args.product_choice, screen))
         .transpose()?;
-    let is_product = |side: &Input| matches!(side, Input::Product(_));
+    let is_product = |side: &Input| matches!(side, Input::Product(_) | Input::Preset(_));
     if args.scenario.is_some() && !is_product(&a) && !b.as_ref().is_some_and(is_product) {
         return Err(Failure::Usage(
             "`--scenario` requires A or B to be a product configuration".to_owned(),
@@ -60,24 +74,31 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
         }
         _ => None,
     };
+    // Saved results of `run --config` come from the default scenario.
+    let is_report = |side: &Input| matches!(side, Input::Report(_));
+    let base = match base {
+        Some(scenario) => Base::Scenario(Box::new(scenario)),
+        None if is_report(&a) || b.as_ref().is_some_and(is_report) => Base::Default,
+        None => Base::Idle,
+    };
     if let Some(b) = b {
         let label = args.b.clone().unwrap_or_default();
         return Ok([
-            side(args.a.clone(), a, base.as_ref(), args, &[], screen)?,
-            side(label, b, base.as_ref(), args, &[], screen)?,
+            side(args.a().to_owned(), a, &base, args, &[], screen)?,
+            side(label, b, &base, args, &[], screen)?,
         ]);
     }
     if matches!(a, Input::Report(..)) {
         return Err(Failure::Usage(format!(
             "`--with` requires a scenario, but {} is a report",
-            args.a
+            args.a()
         )));
     }
     let changes: Vec<String> = args.with.iter().map(|(k, v)| format!("{k}={v}")).collect();
-    let label = format!("{} with {}", args.a, changes.join(", "));
+    let label = format!("{} with {}", args.a(), changes.join(", "));
     Ok([
-        side(args.a.clone(), a.clone(), base.as_ref(), args, &[], screen)?,
-        side(label, a, base.as_ref(), args, &args.with, screen)?,
+        side(args.a().to_owned(), a.clone(), &base, args, &[], screen)?,
+        side(label, a, &base, args, &args.with, screen)?,
     ])
 }
 
@@ -90,6 +111,9 @@ fn read_input(
     screen: &Screen,
 ) -> Result<Input, Failure> {
     let path = Path::new(argument);
+    if let Some(preset) = presets::get(argument).filter(|_| !path.exists()) {
+        return Ok(Input::Preset(preset.name));
+    }
     let is_json = path.extension().is_some_and(|e| e == "json");
     let is_run_folder = path.join("report.json").is_file();
     if argument != "-" && (path.is_dir() || is_json || path.is_file()) {
@@ -158,31 +182,55 @@ fn product_of(argument: &str) -> Option<Product> {
 fn side(
     label: String,
     input: Input,
-    base: Option<&Scenario>,
+    base: &Base,
     args: &Args,
     with: &[(String, String)],
     screen: &Screen,
 ) -> Result<Side, Failure> {
+    let has_timeline = !matches!(base, Base::Idle);
+    let network = [("network.loss", &args.loss), ("network.latency", &args.latency)];
+    let network =
+        network.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value.clone()?)));
+    let set: Vec<(String, String)> = network.chain(args.set.iter().cloned()).collect();
+    let in_base = |preset: &str, nodes: &dyn Fn() -> u32| match base {
+        Base::Scenario(scenario) => scenario.as_ref().clone(),
+        Base::Default => lookup::default_scenario(preset, nodes(), None, None),
+        Base::Idle => {
+            let idle = Scenario::raw("cluster", &idle_text(preset, nodes(), None, None));
+            // Coordinates take a fifth of a Serf cluster's run time and affect no other metric.
+            let is_serf = presets::get(preset).is_some_and(|preset| preset.config.serf.is_some());
+            if is_serf { idle.set("cluster.coordinates", false) } else { idle }
+        }
+    };
     let (scenario, imported) = match input {
         Input::Report(report) => {
-            if args.nodes.is_some() || !args.set.is_empty() {
+            if args.nodes.is_some() || !set.is_empty() {
                 return Err(Failure::Usage(format!(
                     "`--nodes` and `--set` require a scenario, but {label} is a report; rerun its scenario with these options"
                 )));
             }
             let checked = Scenario::raw(&label, &report.file).check().ok();
-            return Ok(Side { label, report: Some(*report), checked });
+            return Ok(Side {
+                label,
+                report: Some(*report),
+                scenario: None,
+                has_timeline,
+                checked,
+            });
         }
         Input::Product(imported) => {
             let nodes = || crate::product::cluster_size(&imported, args.nodes, screen);
-            let default = || lookup::default_scenario(imported.preset, nodes(), None, None);
-            let scenario = base.cloned().unwrap_or_else(default);
+            let scenario = in_base(imported.preset, &nodes);
             product::note_unused_servers(&imported, &scenario, screen);
             (scenario.with_config(&imported), Some(imported))
         }
+        Input::Preset(preset) => {
+            let nodes = || args.nodes.unwrap_or_else(|| lookup::usual_nodes(preset));
+            (in_base(preset, &nodes).set("cluster.preset", preset), None)
+        }
         Input::Scenario(scenario) => (*scenario, None),
     };
-    let mut scenario = scenario.with_settings(&args.set).with_settings(with);
+    let mut scenario = scenario.with_settings(&set).with_settings(with);
     if let Some(nodes) = args.nodes {
         scenario = scenario.nodes(nodes);
     }
@@ -190,7 +238,7 @@ fn side(
     if let Some(imported) = &imported {
         product::warn_of_other_size(imported, [&checked.plan.cluster], screen);
     }
-    Ok(Side { label, report: None, checked: Some(checked) })
+    Ok(Side { label, report: None, scenario: Some(scenario), has_timeline, checked: Some(checked) })
 }
 
 /// Returns the seeds for each side. In order of precedence, they come from the side's own report,
@@ -202,7 +250,9 @@ pub fn seeds(args: &Args, sides: &[Side; 2]) -> [Vec<u64>; 2] {
     };
     let plan = sides.iter().find_map(|s| s.checked.as_ref().map(|c| (c.plan.seed, c.plan.seeds)));
     let (first, count) = plan.unwrap_or((1, DEFAULT_SEEDS));
-    let range = |first: u64, n: u32| -> Vec<u64> { (0..u64::from(n)).map(|i| first + i).collect() };
+    let range = |first: u64, n: u32| -> Vec<u64> {
+        (0..u64::from(n)).map(|i| first.wrapping_add(i)).collect()
+    };
     let wanted = args.seeds.map(|seeds| seeds.resolve(first)).map(|(first, n)| range(first, n));
     let [a, b] = sides.each_ref().map(of_report);
     let fallback = || range(first, count.max(DEFAULT_SEEDS));

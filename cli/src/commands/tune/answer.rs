@@ -3,10 +3,11 @@
 use serde_json::{Map, Value, json};
 use wavetank::{
     RenderOptions,
+    conditions::{Condition, Grade, Results},
     config_files::Exported,
     output_folder::{OutputFolder, WrittenFiles},
     reports::{
-        Report, Statistic,
+        Statistic,
         dissemination::Curves,
         document::{Block, Cell, Document, Table, Visibility},
         plots::{
@@ -14,18 +15,17 @@ use wavetank::{
             front::{self, Candidate, Role},
         },
         report::ProblemKind,
-        scorecard::{self, Change, LARGE},
+        scorecard,
         stages::Stages,
         terminal::{TextPage, Tone, style},
         units::{brief, human_or_never, plural},
         vocabulary::noun,
     },
     sim_core::outcome::Unit,
-    sim_core::threshold::Aggregate,
     tune::{Choice, EndReason, MIN_GAIN, Status, ThresholdResult, TuneResult},
 };
 
-use crate::{exit::Failure, screen::pretty_json};
+use crate::{conditions, exit::Failure, screen::pretty_json};
 
 /// The result of a search, ready to be shown.
 pub struct Answer<'a> {
@@ -43,37 +43,23 @@ pub struct Answer<'a> {
 impl Answer<'_> {
     /// Returns the columns of the table, starting with the current settings.
     fn choices(&self) -> Vec<&Choice> {
-        let tuned = self.tuned;
-        [&tuned.current].into_iter().chain(&tuned.options).chain(&tuned.nearest).collect()
+        [&self.tuned.current].into_iter().chain(&self.tuned.options).collect()
     }
 
-    /// Returns the scorecard's metrics, followed by any other goals.
-    fn statistics(&self) -> Vec<Statistic> {
-        let reports: Vec<&Report> = self.choices().iter().map(|choice| &choice.report).collect();
-        let mut statistics = scorecard::statistics(&reports);
-        let others = self.tuned.goals.iter().filter(|goal| !statistics.contains(goal));
-        statistics.extend(others.copied().collect::<Vec<_>>());
-        statistics
+    fn names(&self) -> Vec<&str> {
+        self.choices().iter().map(|choice| choice.name.as_str()).collect()
     }
 
-    fn change(&self, statistic: Statistic, choice: &Choice) -> Change {
-        Change::new(statistic, [&self.tuned.current.report, &choice.report])
-    }
-
-    /// Returns the table of the changed settings and the scorecard.
-    fn table(&self) -> Table {
+    /// Returns the table of the changed settings, and of the metrics that change or else `all` metrics.
+    fn table(&self, all: bool) -> Table {
         let choices = self.choices();
-        let columns: Vec<_> = choices.iter().map(|c| (c.name.as_str(), &c.report)).collect();
-        let mut table = scorecard::table(&self.statistics(), &columns);
         let settings = self.tuned.knobs.iter().filter_map(|(knob, current)| {
             let new = |choice: &Choice| choice.changes.iter().find(|c| c.0 == knob.path).cloned();
             let values = choices.iter().map(|choice| new(choice).map_or(current.clone(), |c| c.1));
             let is_shown = choices.len() == 1 || choices.iter().any(|choice| new(choice).is_some());
-            let row = [short_key(&knob.path).to_owned()].into_iter().chain(values);
-            is_shown.then(|| row.map(Cell::from).collect())
+            is_shown.then(|| [short_key(&knob.path).to_owned()].into_iter().chain(values).collect())
         });
-        table.rows.splice(..0, settings);
-        table
+        conditions::table(&self.tuned.results, &self.names(), settings.collect(), all)
     }
 
     /// Returns the table of thresholds, each with its value and verdict per column.
@@ -98,49 +84,43 @@ impl Answer<'_> {
             rows.push([Cell::from("Seeds")].into_iter().chain(seeds).collect());
         }
         let names = choices.iter().map(|choice| format!(">{}", choice.name));
-        Table { head: [String::new()].into_iter().chain(names).collect(), rows, more: 0 }
+        let condition = self.tuned.results.conditions.get(self.tuned.threshold_condition);
+        let heading = format!("Thresholds {}", condition.map_or("", |condition| condition.phrase));
+        Table { head: [heading].into_iter().chain(names).collect(), rows, more: 0 }
     }
 
-    /// Returns the regressions of a choice, largest first.
-    fn trade_offs(&self, choice: &Choice) -> Vec<Change> {
-        let mut changes: Vec<Change> =
-            self.statistics().iter().map(|f| self.change(*f, choice)).collect();
-        changes.retain(Change::is_trade_off);
-        changes.retain(|c| choice.worse_problems.iter().all(|p| p.statistic != c.statistic));
-        changes.extend(&choice.worse_problems);
-        changes.sort_by(|a, b| b.factor().total_cmp(&a.factor()));
-        changes
-    }
-
-    /// Returns what an option gains, what it costs and what remains uncertain, as sentences.
-    pub fn describe(&self, option: &Choice) -> String {
-        let gain = option.goal.map(|goal| self.change(goal, option)).filter(|c| c.factor() < 1.0);
-        let mut text = gain.map_or_else(|| "passes the thresholds".to_owned(), |c| c.describe());
-        let costs: Vec<String> = self.trade_offs(option).iter().map(Change::describe).collect();
-        text += &if costs.is_empty() {
-            ". No trade-off on the scorecard.".to_owned()
-        } else {
-            format!(". Trade-off: {}.", costs.join(", "))
-        };
-        if !option.fragile.is_empty() {
-            text += &format!(" A threshold fails with {}.", option.fragile.join(" or "));
-        }
-        text
-    }
-
-    /// Returns the notes below the options: rejected settings, rate bounds and range limits.
-    fn notes(&self) -> Vec<String> {
-        let tuned = self.tuned;
-        let rejected = tuned.rejected.iter().map(|rejected| {
-            format!(
-                "Rejected: {} gives {} but {}, more than {}x worse (--max-regression).",
-                settings_text(&rejected.changes),
-                rejected.gain.describe(),
-                rejected.regression.describe(),
-                self.max_regression
-            )
+    /// Returns a headline with what the option at an index gains, and a list of what it costs.
+    fn headline_and_costs(&self, index: usize) -> (String, Vec<String>) {
+        let (option, results) = (&self.tuned.options[index], &self.tuned.results);
+        let gain = option.gain.filter(|gain| gain.factor() < 1.0).zip(option.goal.as_ref());
+        let gain = gain.map(|(gain, goal)| {
+            let condition = results.conditions.get(goal.condition).filter(|_| goal.condition > 0);
+            let phrase = condition.map(|condition| format!(" {}", condition.phrase));
+            gain.describe() + &phrase.unwrap_or_default()
         });
-        let mut notes: Vec<String> = rejected.collect();
+        let failed = option.evaluation.threshold_results.iter().find(|result| !result.passed);
+        let failed = failed.map(|failed| format!("fails {}", threshold_text(failed)));
+        let gain = failed.or(gain).unwrap_or_else(|| "passes the thresholds".to_owned());
+        let costs = conditions::costs(results, index);
+        let is_excused = results.findings(index).any(|found| found.effect.grade == Grade::Excused);
+        let rest = match results.verdict(index) {
+            _ if costs.is_empty() => "No clear cost.",
+            Tone::Bad => "Not recommended:",
+            _ if is_excused => "Costs, of which the large ones match the defaults:",
+            _ => "Costs:",
+        };
+        (format!("{}: {gain}. {rest}", option.name), costs)
+    }
+
+    /// Describes what the option at an index gains and costs, in one paragraph.
+    pub fn describe(&self, index: usize) -> String {
+        let (headline, costs) = self.headline_and_costs(index);
+        if costs.is_empty() { headline } else { format!("{headline} {}.", costs.join("; ")) }
+    }
+
+    /// Returns the notes below the options: rate bounds, range limits and budgets.
+    fn notes(&self) -> Vec<String> {
+        let (tuned, mut notes) = (self.tuned, Vec::new());
         let results = tuned.answer().into_iter().flat_map(|c| &c.evaluation.threshold_results);
         notes.extend(results.filter_map(|result| {
             let rate = result.event_rate?;
@@ -153,7 +133,7 @@ impl Answer<'_> {
         for (knob, _) in tuned.knobs.iter().filter(|(knob, _)| knob.values.len() > 3) {
             let is_end =
                 |value: &String| [knob.values.first(), knob.values.last()].contains(&Some(value));
-            let mut changes = tuned.nearest.iter().flat_map(|choice| &choice.changes);
+            let mut changes = self.closest().into_iter().flat_map(|choice| &choice.changes);
             if let Some((key, value)) =
                 changes.find(|(key, value)| *key == knob.path && is_end(value))
             {
@@ -181,53 +161,48 @@ impl Answer<'_> {
             );
         }
         let Some(answer) = tuned.answer() else { return (Tone::Bad, self.failure()) };
-        let ended_early = tuned.ended != EndReason::Exhausted && tuned.options.is_empty();
-        let is_never =
-            |statistic: &Statistic| statistic.value(&answer.report).is_some_and(f64::is_infinite);
-        let never = self.statistics().into_iter().find(is_never);
-        let costs = tuned.options.iter().flat_map(|option| self.trade_offs(option));
-        let worst = costs.rev().max_by(|a, b| a.factor().total_cmp(&b.factor()));
-        let worst = worst.filter(|change| change.factor() >= LARGE);
-        // A problem matters more than any measurement, however small its change is.
-        let worst = tuned.options.iter().find_map(|o| o.worse_problems.first().copied()).or(worst);
-        let mut text = match &tuned.options[..] {
+        let options: Vec<&Choice> = tuned.recommended().collect();
+        let ended_early = tuned.ended != EndReason::Exhausted && options.is_empty();
+        let mut text = match &options[..] {
             [] if ended_early => "the search ran out of budget before it found a gain".to_owned(),
             [] => {
-                let goals: Vec<String> = tuned.goals.iter().map(noun).collect();
+                let goals: Vec<String> = tuned.goals.iter().map(|g| noun(&g.statistic)).collect();
                 let (goals, gain) = (goals.join(" or "), 100.0 * MIN_GAIN);
                 format!("keep the current settings: no safe change improves {goals} by {gain}%")
             }
             [only] => format!("use {}", settings_text(&only.changes)),
             several => {
                 let names: Vec<&str> = several.iter().map(|option| option.name.as_str()).collect();
-                format!("found {} ({})", plural(several.len(), "option"), names.join(", "))
+                format!("found {}: {}", plural(several.len(), "option"), names.join(", "))
             }
         };
-        text.extend(worst.map(|change| format!("; largest trade-off: {}", change.describe())));
-        text.extend(never.map(|statistic| match statistic.aggregate {
-            Aggregate::Max => format!("; {} does not always complete", statistic.metric.noun),
-            _ => format!("; {} never completes", noun(&statistic)),
-        }));
-        let problem = answer.report.problems().first().map(ProblemKind::name);
+        // The standard conditions cause problems on purpose, but the user's scenario does not.
+        let is_own = tuned.results.conditions[0].name == Condition::SCENARIO.name;
+        let problem = answer.report.problems().first().filter(|_| is_own).map(ProblemKind::name);
         text.extend(problem.iter().map(|name| format!("; remaining problem: {name}")));
         if tuned.current.status == Status::Failed {
             text += "; the current settings fail a threshold";
         }
-        let results =
-            tuned.options.iter().chain([answer]).flat_map(|c| &c.evaluation.threshold_results);
+        let results = options.iter().chain([&answer]).flat_map(|c| &c.evaluation.threshold_results);
         let mut open: Vec<String> = results.filter(|r| !r.is_settled).map(threshold_text).collect();
         open.sort_unstable();
         open.dedup();
         if !open.is_empty() {
             text += &format!("; unconfirmed (low confidence): {}", open.join(", "));
         }
-        let is_clean = open.is_empty() && worst.is_none() && never.is_none() && !ended_early;
-        (if is_clean && problem.is_none() { Tone::Good } else { Tone::Plain }, text)
+        let is_confirmed = options.iter().chain([&answer]).any(|c| c.status == Status::Confirmed);
+        let is_clean = is_confirmed && open.is_empty() && problem.is_none() && !ended_early;
+        (if is_clean { Tone::Good } else { Tone::Plain }, text)
+    }
+
+    /// Returns the settings that come closest to passing, if nothing passes.
+    fn closest(&self) -> Option<&Choice> {
+        self.tuned.options.first().filter(|_| self.tuned.answer().is_none())
     }
 
     /// Explains why nothing passes.
     fn failure(&self) -> String {
-        let closest = self.tuned.nearest.as_ref().unwrap_or(&self.tuned.current);
+        let closest = self.closest().unwrap_or(&self.tuned.current);
         let failed = closest.evaluation.threshold_results.iter().filter(|result| !result.passed);
         let worst = failed.max_by(|a, b| a.shortfall.total_cmp(&b.shortfall));
         let why = match (&closest.evaluation.ended_early, worst) {
@@ -236,60 +211,55 @@ impl Answer<'_> {
                 let why = worst.no_data.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
                 format!("the closest has {} for {}{why}", actual(worst), threshold_text(worst))
             }
-            (None, None) => match self
-                .trade_offs(closest)
-                .iter()
-                .find(|c| Some(c.statistic) != closest.goal)
+            (None, None)
+                if self.closest().is_some() && self.tuned.results.verdict(0) == Tone::Bad =>
             {
-                Some(worst) if worst.factor() > self.max_regression => {
-                    format!("the closest has {}, which --max-regression forbids", worst.describe())
-                }
-                _ => "the closest was not confirmed on fresh seeds".to_owned(),
-            },
+                "the closest meets the thresholds, but exceeds --max-regression".to_owned()
+            }
+            (None, None) => "the closest was not confirmed on fresh seeds".to_owned(),
         };
         format!("no candidate passes; {why}")
     }
 
     /// Returns the facts for the heading.
     fn facts(&self) -> Vec<String> {
-        let facts = &self.tuned.current.report.scenario.facts;
-        let nodes = facts.get("nodes").map(|nodes| plural(nodes, "node"));
-        let loss = facts.get("loss").map(|loss| format!("{loss} packet loss"));
         let runs = plural(brief(self.tuned.runs as f64, Unit::Count), "run");
-        nodes.into_iter().chain(loss).chain([plural(self.tuned.tried, "candidate"), runs]).collect()
+        [conditions::facts(&self.tuned.scenario), vec![plural(self.tuned.tried, "candidate"), runs]]
+            .concat()
     }
 
     /// Renders the terminal summary. With `full`, the candidates are listed first.
     pub fn text(&self, options: &RenderOptions) -> String {
-        let (mut page, current) =
-            (TextPage::new(options.width, options.color), &self.tuned.current);
+        let mut page = TextPage::new(options.width, options.color);
         if options.full {
-            page.document(&self.document());
+            page.out += &self.candidates().text(page.width, page.color);
+            page.line("");
         }
-        let title = format!("{}: {}", current.report.scenario.name, self.facts().join(", "));
+        let title = format!("{}: {}", self.tuned.scenario.name, self.facts().join(", "));
         page.paragraph(0, style::BOLD, &title);
-        for table in [self.table(), self.thresholds()].iter().filter(|table| !table.rows.is_empty())
-        {
+        conditions::add_table(&mut page, &self.table(options.full), self.max_regression);
+        if !self.tuned.current.evaluation.threshold_results.is_empty() {
             page.line("");
-            page.out += &table.text(page.width, page.color);
+            page.out += &self.thresholds().text(page.width, page.color);
         }
-        if let Some(note) = scorecard::not_measured(&self.statistics()) {
-            page.paragraph(2, style::FAINT, &note);
-        }
-        for (option, snippet) in self.tuned.options.iter().zip(&self.snippets) {
+        for (i, option) in self.tuned.options.iter().enumerate() {
+            let ((mark, code), (headline, costs)) =
+                (tone(option).mark(), self.headline_and_costs(i));
             page.line("");
-            page.paragraph(0, style::NONE, &format!("{}: {}", option.name, self.describe(option)));
-            snippet.text.lines().for_each(|line| page.line(&format!("    {line}")));
+            page.paragraph(0, code, &format!("{mark} {headline}"));
+            costs.iter().for_each(|cost| page.paragraph(2, style::NONE, &format!("- {cost}")));
+            let snippet = self.snippets[i].text.lines().filter(|_| option.status != Status::Failed);
+            snippet.for_each(|line| page.line(&format!("    {line}")));
         }
         page.line("");
+        page.paragraph(0, style::NONE, &self.tuned.results.tested());
         self.notes().iter().for_each(|note| page.paragraph(0, style::YELLOW, note));
         if self.tuned.answer().is_none() && self.tuned.ended != EndReason::Stopped {
-            let advice =
-                "Loosen a threshold, vary more settings (--vary) or search longer (--runs).";
+            let advice = "Loosen a threshold or --max-regression, or vary more settings (--vary).";
             page.paragraph(0, style::NONE, advice);
         }
         let report = options.pictures("answer.html");
-        page.paragraph(0, style::FAINT, &format!("All candidates: --full. Report: {report}"));
+        page.paragraph(0, style::FAINT, &format!("All metrics: --full. Report: {report}"));
         let (tone, conclusion) = self.conclusion();
         page.verdict(tone, &conclusion);
         page.out
@@ -299,7 +269,7 @@ impl Answer<'_> {
     pub fn document(&self) -> Document {
         let (tone, verdict) = self.conclusion();
         let mut document = Document {
-            title: self.tuned.current.report.scenario.name.clone(),
+            title: self.tuned.scenario.name.clone(),
             tone,
             verdict,
             facts: self.facts(),
@@ -307,41 +277,50 @@ impl Answer<'_> {
             file: "answer.json",
             sections: Vec::new(),
         };
-        let blocks = scorecard::blocks(self.table(), &self.statistics());
+        let table = self.table(false);
+        let notes = vec![Results::legend(&table, self.max_regression), self.tuned.results.tested()];
+        let blocks = vec![Block::Table(table), Block::Notes(notes)];
         document.add(Visibility::NotInText, scorecard::TITLE, blocks);
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(self.thresholds())]);
-        let options =
-            self.tuned.options.iter().zip(&self.snippets).flat_map(|(option, snippet)| {
-                let text = format!("{}: {}", option.name, self.describe(option));
-                [Block::Text(text), Block::Code(self.extension, snippet.text.clone())]
-            });
+        let options = self.tuned.options.iter().enumerate().flat_map(|(i, option)| {
+            let (mark, _) = self::tone(option).mark();
+            let text = format!("{mark} {}", self.describe(i));
+            let snippet = Some(&self.snippets[i].text).filter(|_| option.status != Status::Failed);
+            [Block::Text(text), Block::Code(self.extension, snippet.cloned().unwrap_or_default())]
+        });
         let blocks = options.chain([Block::Notes(self.notes())]).collect();
         document.add(Visibility::NotInText, "Options", blocks);
-        let goals = &self.tuned.goals;
+        document.add(Visibility::Folded, "All metrics", vec![Block::Table(self.table(true))]);
+        document.add(Visibility::Folded, "Candidates", vec![Block::Table(self.candidates())]);
+        document
+    }
+
+    fn goals(&self) -> Vec<Statistic> {
+        self.tuned.goals.iter().map(|goal| goal.statistic).collect()
+    }
+
+    /// Returns the table of the candidates, with their results on the search seeds.
+    fn candidates(&self) -> Table {
+        let goals = self.goals();
         let rows = self.tuned.candidates.iter().map(|candidate| {
-            let values = goals.iter().zip(&candidate.values);
-            let values =
-                values.map(|(goal, v)| Cell::number(scorecard::format(goal, Some(*v)), *v));
+            let values = goals.iter().zip(&candidate.values).map(|(goal, value)| {
+                value.map(|v| Cell::number(scorecard::format(goal, Some(v)), v)).unwrap_or_default()
+            });
             let ends =
                 [Cell::passed(Some(candidate.passed)), settings_text(&candidate.changes).into()];
             values.chain(ends).collect()
         });
-        let head = goals.iter().map(|goal| format!(">{}", scorecard::label(goal)));
+        let head = self.tuned.goals.iter().map(|goal| format!(">{}", goal.name));
         let head = head.chain([">passes", "settings"].map(str::to_owned)).collect();
-        let table = Table { head, rows: rows.collect(), more: 0 };
-        document.add(Visibility::Folded, "Candidates", vec![Block::Table(table)]);
-        document
+        Table { head, rows: rows.collect(), more: 0 }
     }
 
-    /// Renders the result as JSON with the schema `wavetank.tuned/2`.
+    /// Renders the result as JSON with the schema `wavetank.tuned/3`.
     pub fn json(&self) -> String {
         let map = |pairs: &[(String, String)]| -> Map<String, Value> {
             pairs.iter().map(|(key, value)| (key.clone(), json!(value))).collect()
         };
         let choice = |choice: &Choice| {
-            let value = |statistic: &Statistic| {
-                (statistic.to_string(), json!(statistic.value(&choice.report)))
-            };
             let thresholds = choice.evaluation.threshold_results.iter().map(|r| {
                 json!({
                     "metric": r.threshold.metric.name, "expression": r.threshold.expression,
@@ -349,46 +328,48 @@ impl Answer<'_> {
                     "rate_ci95": r.event_rate.map(|rate| rate.interval),
                 })
             });
-            let trade_offs = self.trade_offs(choice).into_iter().map(|c| c.statistic.to_string());
             json!({
                 "name": choice.name,
-                "goal": choice.goal.map(|goal| goal.to_string()),
+                "goal": choice.goal.as_ref().map(|goal| goal.statistic.to_string()),
                 "settings": map(&choice.changes),
                 "status": format!("{:?}", choice.status).to_lowercase(),
-                "scorecard": self.statistics().iter().map(value).collect::<Map<_, _>>(),
-                "scorecard_seeds": choice.report.runs.len(),
-                "trade_offs": trade_offs.collect::<Vec<_>>(),
                 "thresholds": thresholds.collect::<Vec<_>>(),
                 "threshold_seeds": choice.evaluation.seeds,
-                "fails_with": choice.fragile,
             })
         };
         let tuned = self.tuned;
-        let options = tuned.options.iter().zip(&self.snippets).map(|(option, snippet)| {
+        let option = |(i, option): (usize, &Choice)| {
+            let costs = tuned.results.costs(i).into_iter().map(|cost| {
+                let (name, statistic) = (cost.condition.name, cost.effect.change.statistic);
+                json!({"condition": name, "statistic": statistic.to_string(), "text": cost.describe()})
+            });
             let mut option = choice(option);
-            option["configuration"] = json!(snippet.text);
+            option["costs"] = costs.collect();
+            option["configuration"] = json!(self.snippets[i].text);
             option
-        });
-        let rejected = tuned.rejected.iter().map(|rejected| {
-            json!({"settings": map(&rejected.changes), "reason": rejected.regression.describe()})
-        });
+        };
+        let (rejected, options): (Vec<_>, Vec<_>) =
+            tuned.options.iter().enumerate().partition(|(_, o)| o.status == Status::Failed);
         let candidates = tuned.candidates.iter().map(|candidate| {
-            let goals =
-                tuned.goals.iter().zip(&candidate.values).map(|(g, v)| (g.to_string(), json!(v)));
+            let goals = tuned
+                .goals
+                .iter()
+                .zip(&candidate.values)
+                .map(|(g, v)| (g.statistic.to_string(), json!(v)));
             let goals: Map<_, _> = goals.collect();
             json!({"settings": map(&candidate.changes), "goals": goals, "passed": candidate.passed})
         });
         pretty_json(&json!({
-            "schema": "wavetank.tuned/2",
+            "schema": "wavetank.tuned/3",
             "version": env!("CARGO_PKG_VERSION"),
             "found": tuned.answer().is_some(),
             "summary": self.conclusion().1,
             "settings": tuned.answer().map(|answer| map(&answer.changes)),
             "configuration": self.configuration,
             "current": choice(&tuned.current),
-            "options": options.collect::<Vec<_>>(),
-            "nearest": tuned.nearest.as_ref().map(choice),
-            "rejected": rejected.collect::<Vec<_>>(),
+            "options": options.into_iter().map(option).collect::<Vec<_>>(),
+            "rejected": rejected.into_iter().map(option).collect::<Vec<_>>(),
+            "conditions": tuned.results.json(&self.names()),
             "candidates": candidates.collect::<Vec<_>>(),
             "ended": format!("{:?}", tuned.ended).to_lowercase(),
             "runs": tuned.runs,
@@ -396,18 +377,22 @@ impl Answer<'_> {
         }))
     }
 
-    /// Plots the candidates for each pair of goals.
+    /// Plots the candidates for each pair of goals that share the first goal's condition.
     fn front_plots(&self) -> Vec<Plot> {
-        let candidates = self.tuned.candidates.iter().map(|candidate| {
-            let is_option = self.tuned.options.iter().any(|o| o.changes == candidate.changes);
+        let all = &self.tuned.goals;
+        let shown = || (0..all.len()).filter(|&i| all[i].condition == all[0].condition);
+        let candidates = self.tuned.candidates.iter().filter_map(|candidate| {
+            let is_option = self.tuned.recommended().any(|o| o.changes == candidate.changes);
             let role = match is_option {
                 _ if candidate.changes.is_empty() => Role::Current,
                 true => Role::Recommended,
                 false => Role::Other,
             };
-            Candidate { values: candidate.values.clone(), passed: candidate.passed, role }
+            let values = shown().map(|i| candidate.values[i]).collect::<Option<_>>()?;
+            Some(Candidate { values, passed: candidate.passed, role })
         });
-        front::plots(&self.tuned.goals, &candidates.collect::<Vec<_>>())
+        let goals: Vec<Statistic> = shown().map(|i| all[i].statistic).collect();
+        front::plots(&goals, &candidates.collect::<Vec<_>>())
     }
 
     /// Writes all result files, replacing any earlier ones as a set.
@@ -428,6 +413,15 @@ impl Answer<'_> {
         results.dissemination(curves.as_ref())?;
         results.plots(&plots, png)?;
         results.commit(&[&configuration, "answer.html", "answer.md", "answer.json", "plots"])
+    }
+}
+
+/// Returns the tone of an option's mark.
+fn tone(option: &Choice) -> Tone {
+    match option.status {
+        Status::Confirmed => Tone::Good,
+        Status::Unconfirmed => Tone::Plain,
+        Status::Failed => Tone::Bad,
     }
 }
 

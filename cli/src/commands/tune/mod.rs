@@ -18,14 +18,15 @@ use wavetank::{
     sim_core::metrics::{self, Topic},
     sim_core::plan::Plan,
     tune::{
-        EndReason, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest, application_knobs,
-        knobs_of, tune,
+        EndReason, FRESH_SEED_OFFSET, Knob, MAX_EVENT_RATE, MAX_PROOF_RUNS, MIN_SEEDS, TuneRequest,
+        knobs_for, tune,
     },
 };
 
 use crate::{
     args,
     commands::export,
+    conditions::{self, ConditionOptions},
     exit::{Exit, Failure},
     interrupt, progress,
     resources::Resources,
@@ -41,20 +42,20 @@ const DEFAULT_GOAL: Statistic = Statistic::default_for(&metrics::BANDWIDTH_NODE)
 const DEFAULT_SEEDS: usize = 8;
 /// From this size, the minimum is [`MIN_SEEDS`], because runs take longer and vary less.
 const LARGE_CLUSTER: u32 = 300;
-/// The fraction of `--time` spent searching. The rest is for validation and robustness checks.
+/// The fraction of `--time` spent searching. The rest is for testing the finalists.
 const SEARCH_TIME_SHARE: f64 = 0.6;
 
 /// Find faster, cheaper or more tolerant gossip settings
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Without a scenario, Wavetank simulates updates, stalled nodes and a crash.
-Without --vary, it searches the settings that the product exposes. It prints up
-to three options (faster, cheaper, more tolerant) or one per --goal. With
---require and no --goal, it looks for the lowest bandwidth.
+Prints up to three options (faster, cheaper, more tolerant) or one per --goal.
+With --require and no --goal, it looks for the lowest bandwidth. Without --vary,
+it searches the product's settings that affect the goal.
 
-Thresholds are hard constraints. All other scorecard metrics are guarded by
---max-regression. Every option is confirmed on seeds that the search did not
-use. To resume an interrupted search, rerun it with the same --out.
+Every option is tested in your scenario, if you give one, and under the standard
+conditions, such as brief outages, overload and a partition. A recommended
+option meets all thresholds, and makes no metric worse than --max-regression
+allows in any condition. To resume a search, rerun it with the same --out.
 
 Examples:
   wavetank tune --preset consul-lan --nodes 500 --loss 1%
@@ -86,12 +87,13 @@ pub struct Args {
     widen: Vec<Knob>,
     #[command(flatten)]
     source: Source,
-    /// Largest factor by which an option may worsen a scorecard metric that has no threshold, or
-    /// `off`
-    #[arg(long, value_name = "FACTOR", default_value = "2", value_parser = factor)]
+    #[command(flatten)]
+    conditions: ConditionOptions,
+    /// Largest factor by which an option may worsen a scorecard metric in any condition, or `off`
+    #[arg(long, value_name = "FACTOR", default_value = "2", value_parser = conditions::factor)]
     max_regression: f64,
     /// Maximum number of search runs, and of fresh runs to confirm a threshold
-    #[arg(long, value_name = "N", default_value = "1500", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", default_value = "3000", value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
     /// Time budget, such as 10m; the search stops at 60% of it and validates the best candidate, so
     /// the result depends on machine speed
@@ -108,7 +110,7 @@ pub struct Args {
     /// Also write plots as PNG (requires --out)
     #[arg(long, requires = "out")]
     png: bool,
-    /// Also list all candidates that ran with all seeds
+    /// Show all metrics and all candidates
     #[arg(long)]
     full: bool,
     /// Output format
@@ -144,20 +146,31 @@ pub struct Target<'a> {
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let (base, imported) = base(args, screen)?;
     let checked = base.check()?;
-    screen.problems(&checked.warnings);
+    // Without a scenario, the conditions produce the samples that the thresholds need.
+    let mut warnings = checked.warnings.clone();
+    let needs_events = |text: &str| text.contains("no timeline event produces samples");
+    warnings.0.retain(|warning| args.scenario.is_some() || !needs_events(&warning.message));
+    screen.problems(&warnings);
     let target = target(args, imported.as_ref(), &checked);
-    let knobs = knobs(args, target, &checked, screen)?;
-    warn_inexpressible(target, &base, &knobs, screen);
+    let knobs = knobs(args, target, &base, screen)?;
     let request = TuneRequest {
         base,
         knobs,
         goals: goals(args, screen),
+        conditions: args.conditions.names(args.scenario.is_some())?,
         seeds: seeds(args, &checked.plan)?,
         budget: args.runs as usize,
         max_regression: args.max_regression,
         max_event_rate: args.fp_rate.unwrap_or(MAX_EVENT_RATE),
         max_proof_runs: args.fp_rate.is_none().then_some(MAX_PROOF_RUNS),
     };
+    let tested = request.scaled_conditions()?;
+    if args.conditions.print_condition.is_some() {
+        let first_seed = checked.plan.seed.wrapping_add(FRESH_SEED_OFFSET);
+        screen.print(&conditions::file(&request.base, &tested[0], first_seed)?)?;
+        return Ok(Exit::Passed);
+    }
+    args.conditions.warn_of_skipped(&tested, screen);
     let (jobs, memory) =
         args.resources.jobs_and_memory(None, &checked.plan, request.budget, screen)?;
     let started = Instant::now();
@@ -193,8 +206,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         extension: target.extension(),
     };
     if let Some(best) = tuned.answer() {
-        let why = match best.goal {
-            Some(_) => format!("{}: {}", best.name, answer.describe(best)),
+        let why = match tuned.options.iter().position(|option| option.changes == best.changes) {
+            Some(i) => answer.describe(i),
             None => answer.conclusion().1,
         };
         let mut header =
@@ -238,22 +251,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Failure> {
     let (mut scenario, imported) =
         args.source.workload_or(args.scenario.as_deref(), screen, |workload| {
-            // A limit on false positives is meant for stalls that the current settings can survive.
-            let long_stalls =
-                !args.source.require.iter().any(|r| r.0.starts_with("false_positives"));
-            let stalls = if long_stalls { "three stalled nodes" } else { "a stalled node" };
-            screen.note(&format!(
-                "no scenario given; simulating eight updates, {stalls} and a crash"
-            ));
-            if long_stalls {
-                screen.note(
-                    "two stalls outlast the current detection time and cause false positives",
-                );
-            }
             if workload.loss.is_none() {
                 screen.note("assuming no packet loss; add --loss 1% to tune for a lossy network");
             }
-            Scenario::raw("tuning", &workload.tuning_text(long_stalls))
+            Scenario::raw("cluster", &workload.idle_text()).set("name", workload.preset)
         })?;
     if args.scenario.is_none() && args.goal.iter().any(|g| g.metric.topic == Topic::Coordinates) {
         scenario = scenario.set("cluster.coordinates", "true");
@@ -319,37 +320,40 @@ fn target<'a>(
     }
 }
 
-/// Returns the settings to search: those of `--vary`, or else the ones that the product exposes.
+/// Returns the settings to search: those of `--vary`, or else the ones that affect the goals and the
+/// requirements, with the values that the product can express.
 fn knobs(
     args: &Args,
     target: Target<'_>,
-    checked: &CheckedScenario,
+    base: &Scenario,
     screen: &Screen,
 ) -> Result<Vec<Knob>, Failure> {
+    let checked = &base.check()?;
     let ranged = |knob: &Knob| knob.clone().with_default_range(checked).map_err(Failure::Usage);
     let mut knobs = args.vary.iter().map(ranged).collect::<Result<Vec<Knob>, Failure>>()?;
+    for knob in &knobs {
+        if let Some(why) = knob.values.iter().find_map(|value| refusal(target, base, knob, value)) {
+            let (product, name) = (target.product, setting_name(&knob.path));
+            screen.warning(&format!(
+                "{product} cannot configure {name}, so a recommended change to it cannot be exported: {why}"
+            ));
+        }
+    }
     if knobs.is_empty() {
-        let goals: Vec<_> = args.goal.iter().map(|goal| goal.metric).collect();
-        knobs = application_knobs(&goals, checked);
-        if knobs.is_empty() {
-            knobs = knobs_of(target.product, checked).map_err(|why| {
-                Failure::Usage(format!(
-                    "{why}; choose a setting with --vary, or use another --product"
-                ))
-            })?;
+        let mut wanted: Vec<_> = args.goal.iter().map(|goal| goal.metric).collect();
+        if wanted.is_empty() {
+            wanted.push(DEFAULT_GOAL.metric);
+            wanted.extend(checked.thresholds.iter().map(|limit| limit.metric));
         }
-        // The wait between peers is not a gossip setting, so it is searched only if it matters.
-        let mut metrics =
-            goals.into_iter().chain(checked.thresholds.iter().map(|limit| limit.metric));
-        let topics = [
-            Topic::NotificationTime,
-            Topic::Duplicates,
-            Topic::MissedNotifications,
-            Topic::IgnoredSilences,
-        ];
-        if !metrics.any(|metric| topics.contains(&metric.topic)) {
-            knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
+        wanted.extend(args.source.require.iter().filter_map(|(name, _)| metrics::metric(name)));
+        knobs = knobs_for(&wanted, target.product, checked).map_err(|why| {
+            Failure::Usage(format!("{why}; choose a setting with --vary, or use another --product"))
+        })?;
+        for knob in &mut knobs {
+            let all = knob.clone();
+            knob.values.retain(|value| refusal(target, base, &all, value).is_none());
         }
+        knobs.retain(|knob| knob.values.len() > 1);
         let names: Vec<&str> = knobs.iter().map(|knob| short_key(&knob.path)).collect();
         screen.note(&format!("searching {}", names.join(", ")));
     }
@@ -370,24 +374,12 @@ fn setting_name(path: &str) -> &str {
     server_setting(path).unwrap_or_else(|| short_key(path))
 }
 
-/// Warns about searched settings that the product's configuration cannot express.
-fn warn_inexpressible(target: Target<'_>, base: &Scenario, knobs: &[Knob], screen: &Screen) {
-    for knob in knobs {
-        let name = setting_name(&knob.path);
-        let refused = knob.values.iter().find_map(|value| {
-            let checked = base.clone().set(&knob.path, value).check().ok()?;
-            let options = ExportOptions { scenario: Some(&checked), ..ExportOptions::default() };
-            let all =
-                export(target.product, target.pool, settings(&checked.plan), options).err()?;
-            all.into_iter().find(|one| one.name == name)
-        });
-        if let Some(refused) = refused {
-            screen.warning(&format!(
-                "{} cannot configure {name}, so a recommended change to it cannot be exported: {}",
-                target.product, refused.why
-            ));
-        }
-    }
+/// Returns why the product's configuration cannot express a value of a setting, if it cannot.
+fn refusal(target: Target<'_>, base: &Scenario, knob: &Knob, value: &str) -> Option<String> {
+    let checked = base.clone().set(&knob.path, value).check().ok()?;
+    let options = ExportOptions { scenario: Some(&checked), ..ExportOptions::default() };
+    let all = export(target.product, target.pool, settings(&checked.plan), options).err()?;
+    all.into_iter().find(|one| one.name == setting_name(&knob.path)).map(|one| one.why.to_string())
 }
 
 fn goals(args: &Args, screen: &Screen) -> Vec<Statistic> {
@@ -439,13 +431,5 @@ fn rate(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate > 0.0 && rate.is_finite() => Ok(rate),
         _ => Err("expected a positive rate per node-hour, such as 0.0001".into()),
-    }
-}
-
-fn factor(text: &str) -> Result<f64, String> {
-    match text.trim_end_matches('x').parse::<f64>() {
-        _ if text == "off" => Ok(f64::INFINITY),
-        Ok(factor) if factor >= 1.0 => Ok(factor),
-        _ => Err("expected a factor of at least 1, such as 1.5, or `off`".into()),
     }
 }

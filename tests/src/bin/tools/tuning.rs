@@ -1,133 +1,233 @@
-//! `make tuning`: reruns the recommendations for 20 tuning problems on 200 seeds that `tune` never
-//! saw.
+//! `make tuning`: follows the advice of `tune`, under faults that `tune` never saw.
+//!
+//! Each recommendation runs against the current settings in random fault schedules from the generator
+//! of `fuzz`. A metric that is more than twice as bad, with confidence, must be of a kind that `tune`
+//! listed as a cost. Thresholds must hold on new seeds, and poor settings must be repaired.
 
+use proptest::{
+    strategy::{Strategy, ValueTree},
+    test_runner::TestRunner,
+};
 use wavetank::{
     Error, Options, Scenario,
     compare::{CompareOptions, Comparison, Verdict},
+    conditions::{Condition, MAX_REGRESSION, names, select},
     config_files::Product,
-    reports::{
-        Statistic,
-        scorecard::{self, Change, LARGE},
-    },
-    scenarios::{Workload, presets},
-    tune::{Status, TuneRequest, knobs_of, tune},
+    reports::{Report, ScenarioInfo, Statistic, conditions::statistics, scorecard::Change},
+    scenarios::write_duration,
+    strategies::with_faults,
+    study::{Job, run_all},
+    tune::{Status, TuneRequest, knobs_for, tune},
 };
 
-/// The seeds on which each recommendation is checked.
+/// The number of fault schedules for each recommendation.
+const CASES: usize = 150;
+/// The seeds on which thresholds are checked again.
 const SEEDS: std::ops::RangeInclusive<u64> = 7_000_001..=7_000_200;
-/// The minimum number of problems that must be confirmed, and the maximum of those that may fail.
-const MIN_CONFIRMED: usize = 15;
-const MAX_FAILED: usize = 1;
 
-/// The preset, nodes, loss and threshold of each problem. Problems with a threshold minimize
-/// bandwidth, and the others ask for the standard options.
-const PROBLEMS: [(&str, u32, &str, &str); 20] = [
-    ("memberlist-lan", 10, "0%", "detection.all: p(90) < 12s"),
-    ("memberlist-lan", 30, "5%", "dissemination.t100: p(95) < 1s"),
-    ("memberlist-lan", 100, "2%", "detection.all: p(90) < 9s"),
-    ("memberlist-lan", 50, "1%", ""),
-    ("memberlist-lan", 1000, "0%", "dissemination.t99: p(90) < 600ms"),
-    ("memberlist-local", 16, "1%", "dissemination.t99: p(99) < 400ms"),
-    ("memberlist-local", 64, "3%", "detection.first: med < 9s"),
-    ("memberlist-wan", 20, "2%", "dissemination.t100: p(90) < 1s"),
-    ("memberlist-wan", 40, "5%", ""),
-    ("consul-lan", 10, "5%", "detection.all: p(95) < 10s"),
-    ("consul-lan", 25, "0%", "dissemination.t100: p(99) < 2s"),
-    ("consul-lan", 60, "1%", "detection.all: max < 20s"),
-    ("consul-lan", 120, "3%", "dissemination.t99: p(95) < 500ms"),
-    ("consul-lan", 200, "2%", ""),
-    ("consul-lan", 500, "1%", "dissemination.t99: p(95) < 2s"),
-    ("consul-wan", 12, "3%", "detection.all: p(90) < 60s"),
-    ("consul-wan", 30, "1%", "dissemination.t100: med < 600ms"),
-    ("alertmanager", 10, "1%", "silences.t100: p(90) < 300ms"),
-    ("alertmanager", 12, "4%", ""),
-    ("dskit", 12, "0%", "ring.t100: p(90) < 1s"),
-];
-
-/// The result for one problem.
-#[derive(Default)]
-struct Outcome {
-    confirmed: bool,
-    /// Whether a confirmed recommendation fails a threshold on the new seeds.
-    failed: bool,
-    /// The large regressions on the new seeds that the scorecard of `tune` did not show.
-    hidden: Vec<String>,
-    advice: Vec<String>,
+/// What a problem asks for.
+#[derive(Clone, Copy)]
+enum Ask {
+    /// The standard options.
+    Options,
+    /// A repair, which must restore this setting.
+    Repair(&'static str),
+    /// The lowest bandwidth that meets a threshold.
+    Require(&'static str, &'static str),
+    /// The best value of a metric.
+    Goal(&'static str),
 }
 
-fn check((preset, nodes, loss, threshold): (&str, u32, &str, &str)) -> Result<Outcome, Error> {
-    let config = &presets::get(preset).expect("a preset").config;
-    let workload = Workload { preset, config, nodes, loss: Some(loss), latency: None };
-    let mut base = Scenario::raw("tuning", &workload.tuning_text(true));
-    let mut goals = Vec::new();
-    if config.serf.is_some() {
-        base = base.set("cluster.coordinates", false);
-    }
-    if let Some((metric, expression)) = threshold.split_once(": ") {
-        base = base.set(&format!("thresholds.{metric}"), expression);
-        goals.push(Statistic::parse("bandwidth.node:avg").map_err(Error::Usage)?);
-    }
-    let product = match preset.split('-').next() {
-        Some("consul") => Product::Consul,
-        Some("alertmanager") => Product::Alertmanager,
-        Some("dskit") => Product::Dskit,
-        _ => Product::Memberlist,
-    };
-    let knobs = knobs_of(product, &base.check()?).map_err(Error::Usage)?;
-    let seeds = if nodes < 300 { 8 } else { 4 };
-    let request = TuneRequest { goals, seeds, ..TuneRequest::new(base.clone(), knobs) };
-    let tuned = tune(&request, Options::default(), None, &|| false, &|_| ())?.expect("a result");
-    let Some(answer) = tuned.answer() else { return Ok(Outcome::default()) };
-    let choices =
-        if tuned.options.is_empty() { std::slice::from_ref(answer) } else { &tuned.options };
-    let confirmed = choices.iter().all(|choice| choice.status == Status::Confirmed);
-    let mut outcome = Outcome { confirmed, ..Outcome::default() };
-    let before = base.clone().seeds(SEEDS).run()?;
-    for choice in choices {
-        let changed = base.clone().with_settings(&choice.changes).seeds(SEEDS);
-        let after = if choice.changes.is_empty() { before.clone() } else { changed.run()? };
-        outcome.failed |= confirmed && !after.passed();
-        let statistics = scorecard::statistics(&[&before, &after]);
-        let options = CompareOptions { statistics, ..CompareOptions::default() };
-        for row in Comparison::new(&before, &after, options).statistics {
-            let (actual, reports) = (row.change(), [&tuned.current.report, &choice.report]);
-            let was_shown = Change::new(actual.statistic, reports).is_trade_off();
-            if row.verdict == Verdict::Worse && actual.factor() >= LARGE && !was_shown {
-                outcome.hidden.push(format!("{}: {}", choice.name, actual.describe()));
-            }
+/// The product, the `cluster` section with any other sections, the packet loss and the question.
+const PROBLEMS: [(Product, &str, &str, Ask); 18] = {
+    use Ask::{Goal, Options, Repair, Require};
+    use Product::{Alertmanager, Consul, Dskit, Memberlist, Nomad, Serf};
+    [
+        (Memberlist, "{preset: memberlist-lan, nodes: 24}", "1%", Options),
+        (Memberlist, "{preset: memberlist-wan, nodes: 12}", "2%", Options),
+        (
+            Memberlist,
+            "{preset: memberlist-local, nodes: 16}",
+            "1%",
+            Require("dissemination.t99", "p(90) < 1s"),
+        ),
+        (Memberlist, "{nodes: 20, config: {gossip_interval: 2s}}", "0%", Repair("gossip_interval")),
+        (Serf, "{preset: serf-wan, nodes: 16}", "1%", Options),
+        (Consul, "{preset: consul-lan, nodes: 60}", "1%", Options),
+        (Consul, "{preset: consul-lan, nodes: 25}", "2%", Require("detection.all", "p(90) < 15s")),
+        (
+            Consul,
+            "{preset: consul-lan, nodes: 30, config: {retransmit_mult: 1}}",
+            "1%",
+            Repair("retransmit_mult"),
+        ),
+        (
+            Consul,
+            "{preset: consul-lan, nodes: 30, config: {gossip_interval: 2s}}",
+            "1%",
+            Repair("gossip_interval"),
+        ),
+        (Consul, "{preset: consul-wan, nodes: 12}", "3%", Options),
+        (Consul, "{preset: consul-lan, nodes: 10, consul: {servers: 3}}", "1%", Options),
+        (
+            Consul,
+            "{preset: consul-lan, nodes: 8, consul: {servers: 3}}",
+            "0%",
+            Goal("writes.outage:med"),
+        ),
+        (
+            Consul,
+            "{preset: consul-lan, nodes: 6, consul: {servers: 3}}\nlocks: {job: {nodes: clients}}",
+            "0%",
+            Goal("locks.failover_time:med"),
+        ),
+        (
+            Nomad,
+            "{preset: nomad, nodes: 8, nomad: {servers: 3, raft_multiplier: 5}}",
+            "0%",
+            Goal("writes.outage:med"),
+        ),
+        (Alertmanager, "{preset: alertmanager, nodes: 3}", "0%", Options),
+        (Alertmanager, "{preset: alertmanager, nodes: 7}", "2%", Options),
+        (Dskit, "{preset: dskit, nodes: 15}", "0%", Options),
+        (
+            Dskit,
+            "{preset: dskit, nodes: 12, config: {retransmit_mult: 1}}",
+            "0%",
+            Repair("retransmit_mult"),
+        ),
+    ]
+};
+
+/// Tunes a cluster and prints the advice. Returns the number of things that are wrong with it.
+fn check((product, cluster, loss, ask): (Product, &str, &str, Ask)) -> Result<usize, Error> {
+    println!("{}, {loss} loss", cluster.replace('\n', ", "));
+    let text = format!(
+        "version: 1\nname: a\nduration: 1m\nnetwork: {{loss: {loss}}}\ncluster: {cluster}\n"
+    );
+    let mut base = Scenario::parse(&text)?;
+    let goal = match ask {
+        Ask::Options | Ask::Repair(_) => None,
+        Ask::Goal(goal) => Some(goal),
+        Ask::Require(metric, expression) => {
+            base = base.set(&format!("thresholds.{metric}"), expression);
+            Some("bandwidth.node:avg")
         }
-        let changes = choice
+    };
+    let goals = goal.into_iter().map(Statistic::parse).collect::<Result<Vec<_>, _>>();
+    let goals = goals.map_err(Error::Usage)?;
+    let metrics: Vec<_> = goals.iter().map(|goal| goal.metric).collect();
+    let knobs = knobs_for(&metrics, product, &base.check()?).map_err(Error::Usage)?;
+    let request =
+        TuneRequest { goals, conditions: names().collect(), ..TuneRequest::new(base, knobs) };
+    let tuned = tune(&request, Options::default(), None, &|| false, &|_| ())?.expect("a result");
+    let normal = &request.scaled_conditions()?[0];
+    let mut wrong = Vec::new();
+    if let Ask::Repair(setting) = ask
+        && !tuned
+            .answer()
+            .is_some_and(|answer| answer.changes.iter().any(|c| c.0.ends_with(setting)))
+    {
+        wrong.push(format!("{setting} is not repaired"));
+    }
+    for (i, option) in tuned.options.iter().enumerate().filter(|(_, o)| o.status != Status::Failed)
+    {
+        let changes = option
             .changes
             .iter()
             .map(|(key, value)| format!("{}={value}", key.trim_start_matches("cluster.config.")));
-        outcome.advice.push(format!("{}: {}", choice.name, changes.collect::<Vec<_>>().join(" ")));
+        println!(
+            "    {} ({:?}): {}",
+            option.name,
+            option.status,
+            changes.collect::<Vec<_>>().join(" ")
+        );
+        let warned = tuned.results.costs(i);
+        for regression in regressions(&request.base, normal, &option.changes)? {
+            let topic = regression.statistic.metric.topic;
+            if warned.iter().any(|cost| cost.effect.change.statistic.metric.topic == topic) {
+                println!("        warned of: {}", regression.describe());
+            } else {
+                wrong.push(format!(
+                    "{} has {}, without a warning",
+                    option.name,
+                    regression.describe()
+                ));
+            }
+        }
+        if let (Ask::Require(metric, expression), Status::Confirmed) = (ask, option.status) {
+            let again = request.base.clone().with_settings(&option.changes).under(normal);
+            if !again.set(&format!("thresholds.{metric}"), expression).seeds(SEEDS).run()?.passed()
+            {
+                wrong.push(format!("{} fails its threshold on new seeds", option.name));
+            }
+        }
     }
-    Ok(outcome)
+    wrong.iter().for_each(|why| println!("    WRONG: {why}"));
+    Ok(wrong.len())
+}
+
+/// Returns the metrics that an option makes more than twice as bad under random faults, with 95%
+/// confidence. The faults are added to the workload of `normal`.
+fn regressions(
+    base: &Scenario,
+    normal: &Condition,
+    changes: &[(String, String)],
+) -> Result<Vec<Change>, Error> {
+    let sides = [base.clone(), base.clone().with_settings(changes)];
+    let sides = sides.map(|side| side.under(normal).set("duration", "1m"));
+    let settle = sides[0].check()?.fuzz.settle.max(sides[1].check()?.fuzz.settle);
+    let [a, b] =
+        sides.map(|side| under_random_faults(&side.set("fuzz.settle", write_duration(settle))));
+    let (a, b) = (a?, b?);
+    let options =
+        CompareOptions { statistics: statistics(&[&a, &b], &[]), ..CompareOptions::default() };
+    let mut rows = Comparison::new(&a, &b, options).statistics;
+    rows.retain(|row| {
+        // There is no interval if a side is zero or infinite.
+        let is_beyond = row.relative_interval[0].is_none_or(|low| 1.0 + low > MAX_REGRESSION);
+        row.verdict == Verdict::Worse && row.change().factor() > MAX_REGRESSION && is_beyond
+    });
+    Ok(rows.iter().map(wavetank::compare::StatisticComparison::change).collect())
+}
+
+/// Runs the same [`CASES`] fault schedules and seeds for any settings of a cluster.
+fn under_random_faults(scenario: &Scenario) -> Result<Report, Error> {
+    let (strategy, mut runner) = (with_faults(scenario), TestRunner::deterministic());
+    let case = |_| strategy.new_tree(&mut runner).expect("a case").current().check();
+    let cases = (0..CASES).map(case).collect::<Result<Vec<_>, _>>()?;
+    let jobs: Vec<Job<'_>> =
+        cases.iter().map(|c| Job::new(&c.plan, &c.hash, c.plan.seed)).collect();
+    let runs = run_all(&jobs, Options::default(), None, &mut Vec::new())?;
+    Ok(Report::from_runs(
+        ScenarioInfo::default(),
+        runs.into_iter().map(|(_, run)| run).collect(),
+        &[],
+    ))
 }
 
 pub fn main() -> Result<(), Error> {
-    let (mut confirmed, mut failed, mut hidden) = (0, 0, 0);
-    for problem @ (preset, nodes, loss, threshold) in PROBLEMS {
-        let outcome = check(problem)?;
-        let status = match (outcome.confirmed, outcome.failed) {
-            (true, false) => "confirmed",
-            (true, true) => "FAILS on new seeds",
-            (false, _) if outcome.advice.is_empty() => "no answer",
-            (false, _) => "unconfirmed",
-        };
-        println!("{preset}, {nodes} nodes, {loss} loss, [{threshold}]: {status}");
-        outcome.advice.iter().for_each(|advice| println!("    {advice}"));
-        outcome.hidden.iter().for_each(|change| println!("    NOT SHOWN {change}"));
-        confirmed += usize::from(outcome.confirmed);
-        failed += usize::from(outcome.failed);
-        hidden += outcome.hidden.len();
+    let mut wrong = 0;
+    // These settings are known to be harmful, so a check that accepts them proves nothing.
+    for (cluster, key, value) in [
+        ("{preset: consul-lan, nodes: 60}", "cluster.config.gossip_interval", "50ms"),
+        ("{preset: dskit, nodes: 15}", "cluster.config.push_pull_interval", "2m"),
+    ] {
+        let base =
+            Scenario::parse(&format!("version: 1\nname: a\nduration: 1m\ncluster: {cluster}"))?;
+        let normal = &select(&["normal"], &base.check()?, &[])?[0];
+        let found = regressions(&base, normal, &[(key.to_owned(), value.to_owned())])?;
+        let first =
+            found.first().map_or_else(|| "WRONG: no regression".to_owned(), Change::describe);
+        println!("Control, {cluster} with {key}={value}\n    {first}");
+        wrong += usize::from(found.is_empty());
     }
-    let passed = confirmed >= MIN_CONFIRMED && failed <= MAX_FAILED && hidden == 0;
-    let status = if passed { "PASS" } else { "FAIL" };
-    println!(
-        "{status}: {confirmed} of 20 confirmed, {failed} failed, {hidden} regressions not shown"
-    );
-    if !passed {
+    for problem in PROBLEMS {
+        wrong += check(problem)?;
+    }
+    let status = if wrong == 0 { "PASS" } else { "FAIL" };
+    println!("{status}: {wrong} wrong results in {} problems", PROBLEMS.len());
+    if wrong > 0 {
         std::process::exit(99);
     }
     Ok(())

@@ -1,0 +1,466 @@
+//! Compares settings with a baseline under several conditions, and guards against regressions.
+//!
+//! [`Effect::all`] grades each metric of one condition. [`Results`] holds the rows of all conditions,
+//! and renders those that change as a table. `tune` and `compare` share both.
+
+use serde_json::{Value, json};
+use wavetank_sim_core::{
+    metrics::{self, PROBLEMS},
+    outcome::MetricKind,
+    threshold::{Aggregate, Percent},
+};
+
+use crate::{
+    Report, Statistic, compare,
+    document::{Cell, Table},
+    scorecard::{self, Change, LARGE},
+    terminal::Tone,
+    units::plural,
+};
+
+/// The p-value up to which a change is real. It is strict, because there are many rows.
+const SIGNIFICANCE: f64 = 0.01;
+/// The p-value up to which a regression beyond the limit, or a worse problem, is worth more runs.
+const SUSPICION: f64 = 0.1;
+/// The same for a time. A percentile jumps when a few samples change, so its test has little power.
+const TAIL_SUSPICION: f64 = 0.3;
+/// The tails that are compared, each with the number of samples that it needs.
+const TAILS: [(Percent, u64); 2] =
+    [(Percent::thousandths(90_000), 50), (Percent::thousandths(99_000), 300)];
+/// Two changes of a metric that differ by less than this factor tell the same story.
+const SIMILAR: f64 = 1.5;
+
+/// What the runs show about a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Grade {
+    /// The metric improves.
+    Better,
+    /// There is no clear change.
+    Same,
+    /// The metric gets worse, within the limit of the guard.
+    Worse,
+    /// The metric gets much worse, but no worse than with the product's defaults.
+    Excused,
+    /// There may be a regression beyond the limit or a worse problem, but the runs are too few to tell.
+    Unclear,
+    /// The metric gets worse than the guard allows.
+    Excessive,
+}
+
+/// The rule against regressions.
+#[derive(Clone, Copy, Debug)]
+pub struct Guard<'a> {
+    /// The largest factor by which a metric may get worse.
+    pub limit: f64,
+    /// The metrics to which the limit does not apply.
+    pub exempt: &'a [Statistic],
+}
+
+/// The change of one metric from the baseline to other settings.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Effect {
+    /// The values.
+    pub change: Change,
+    /// What the runs show.
+    pub grade: Grade,
+}
+
+impl Effect {
+    /// Grades the change of each metric between two reports with the same seeds.
+    pub fn all(statistics: &[Statistic], reports: [&Report; 2], guard: Guard<'_>) -> Vec<Self> {
+        let p_value = compare::p_values(reports);
+        let effect = |&statistic: &Statistic| {
+            let change = Change::new(statistic, reports);
+            let factor = change.factor();
+            let is_problem = statistic.metric.is_problem();
+            let is_new = is_problem && change.events.is_some_and(|[a, b]| a == 0 && b > 0);
+            let is_beyond = (factor > guard.limit || is_new && guard.limit.is_finite())
+                && !guard.exempt.contains(&statistic);
+            let is_small = !change.is_trade_off() && factor > 1.0 / scorecard::TRADE_OFF;
+            let grade = match change.values {
+                _ if is_small => Grade::Same,
+                // Other metrics, such as the election time, vanish along with their problem.
+                [_, None] if !scorecard::lists_zero(statistic.metric) => Grade::Same,
+                [None, _] | [_, None] if is_beyond => Grade::Excessive,
+                [None, _] | [_, None] => Grade::Worse,
+                _ if is_new && is_beyond && is_common(statistic, reports[1]) => Grade::Excessive,
+                _ => match p_value(&statistic) {
+                    ..=SIGNIFICANCE if factor < 1.0 => Grade::Better,
+                    ..=SIGNIFICANCE if is_beyond => Grade::Excessive,
+                    ..=SIGNIFICANCE => Grade::Worse,
+                    _ if is_new => Grade::Unclear,
+                    ..=TAIL_SUSPICION if is_beyond && change.events.is_none() => Grade::Unclear,
+                    ..=SUSPICION if is_beyond || is_problem && factor >= LARGE => Grade::Unclear,
+                    _ => Grade::Same,
+                },
+            };
+            Self { change, grade }
+        };
+        statistics.iter().map(effect).collect()
+    }
+
+    /// Returns whether the metric gets worse, or may get much worse.
+    pub fn is_cost(&self) -> bool {
+        self.grade >= Grade::Worse
+    }
+
+    /// Returns a key that is highest for the cost that matters most.
+    fn severity(&self) -> impl Ord + use<> {
+        let Self { grade, change } = *self;
+        let harm = PROBLEMS.iter().rev().position(|metric| *metric == change.statistic.metric);
+        // The bits of positive numbers have the same order as the numbers.
+        let factor = change.factor().to_bits();
+        (self.is_cost(), grade == Grade::Excessive, harm, grade != Grade::Unclear, factor)
+    }
+
+    fn cell(&self) -> Cell {
+        let Change { statistic, values: [_, value], .. } = self.change;
+        let factor = self.change.factor();
+        let relative = Some(self.change.relative()).filter(|text| !text.is_empty());
+        let relative = relative.filter(|_| !matches!(self.grade, Grade::Same | Grade::Unclear));
+        let is_few = self.change.events.is_some_and(|[a, b]| a.abs_diff(b) < 3);
+        let looks_different =
+            value.is_some() && !is_few && !(1.0 / SIMILAR..=SIMILAR).contains(&factor);
+        let (mark, tone) = match self.grade {
+            Grade::Excessive => (" ✗", Tone::Bad),
+            Grade::Unclear => (" ?", Tone::Plain),
+            Grade::Same if looks_different => (" ?", Tone::Plain),
+            Grade::Worse | Grade::Excused if factor >= LARGE => ("", Tone::Bad),
+            Grade::Better if factor <= 1.0 / LARGE => ("", Tone::Good),
+            _ => ("", Tone::Plain),
+        };
+        let relative = relative.map(|text| format!(" ({text})")).unwrap_or_default();
+        let text = format!("{}{relative}{mark}", scorecard::format(&statistic, value));
+        Cell { tone, ..Cell::number(text, value.unwrap_or(f64::INFINITY)) }
+    }
+}
+
+/// Returns whether a problem occurs in several runs, and in at least a tenth of them. A test of its
+/// count would miss that, because the events come in bursts.
+fn is_common(problem: Statistic, report: &Report) -> bool {
+    let affected = report.view(problem.metric).runs_with_events();
+    affected >= 2 && 10 * affected >= report.runs.len() as u64
+}
+
+/// Returns the metrics by which the runs of a condition are compared: `wanted`, the scorecard, and
+/// each tail that the first report has enough samples for.
+pub fn statistics(reports: &[&Report], wanted: &[Statistic]) -> Vec<Statistic> {
+    let mut all = Vec::new();
+    for statistic in scorecard::statistics(reports) {
+        let Statistic { metric, aggregate } = statistic;
+        match aggregate {
+            _ if metric == &metrics::DISSEMINATION_T99 => {}
+            Aggregate::Percentile(_) => {}
+            Aggregate::Median => {
+                let samples = reports[0].view(metric).count();
+                // If most samples are zero, their tail is a matter of chance.
+                let has_tail = statistic.value(reports[0]) > Some(0.0);
+                let tails = TAILS.iter().filter(|(_, needed)| has_tail && samples >= *needed);
+                all.push(statistic);
+                all.extend(tails.map(|tail| Statistic::new(metric, Aggregate::Percentile(tail.0))));
+            }
+            // The faults are artificial, so a rate per node-hour would predict nothing.
+            Aggregate::Rate => all.push(Statistic::new(metric, Aggregate::Count)),
+            _ => all.push(statistic),
+        }
+    }
+    let is_replaced = |s: &Statistic, w: &Statistic| s.counts_events() && s.metric == w.metric;
+    all.retain(|s| wanted.iter().all(|w| w != s && !is_replaced(s, w)));
+    let measured = wanted.iter().filter(|w| reports.iter().any(|r| w.value(r).is_some()));
+    measured.copied().chain(all).collect()
+}
+
+/// One metric in one condition.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Row {
+    /// The metric.
+    pub statistic: Statistic,
+    /// The value with the baseline settings.
+    pub baseline: Option<f64>,
+    /// The effect of each alternative.
+    pub effects: Vec<Effect>,
+    /// Whether the table has this row even if nothing changes.
+    pub is_pinned: bool,
+}
+
+/// The results of one condition.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ConditionResults {
+    /// The name on the command line, such as `outages`.
+    pub name: &'static str,
+    /// The heading, such as `Brief outages`.
+    pub label: &'static str,
+    /// The words that end a sentence about the condition, such as `during brief outages`.
+    pub phrase: &'static str,
+    /// The number of runs of each column.
+    pub runs: usize,
+    /// All metrics, whether they change or not.
+    pub rows: Vec<Row>,
+}
+
+/// An effect, with the condition in which it occurs.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Finding<'a> {
+    /// The condition.
+    pub condition: &'a ConditionResults,
+    /// The effect.
+    pub effect: Effect,
+}
+
+impl Finding<'_> {
+    /// Describes the finding, as in `more false positives (0 → 22) with overloaded nodes`.
+    pub fn describe(&self) -> String {
+        let doubt = if self.effect.grade == Grade::Unclear { "possibly " } else { "" };
+        format!("{doubt}{} {}", self.effect.change.describe(), self.condition.phrase)
+    }
+}
+
+/// The indices of a condition and of one of its rows.
+type Place = (usize, usize);
+
+/// The results of a baseline and its alternatives under several conditions.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Results {
+    /// The conditions.
+    pub conditions: Vec<ConditionResults>,
+}
+
+impl Results {
+    /// Returns all effects of an alternative, given its index.
+    pub fn findings(&self, alternative: usize) -> impl Iterator<Item = Finding<'_>> {
+        self.conditions.iter().flat_map(move |condition| {
+            condition
+                .rows
+                .iter()
+                .map(move |row| Finding { condition, effect: row.effects[alternative] })
+        })
+    }
+
+    /// Returns the worst cost of an alternative for each topic, worst first. All are in the table.
+    pub fn costs(&self, alternative: usize) -> Vec<Finding<'_>> {
+        let finding = |(c, r): Place| Finding {
+            condition: &self.conditions[c],
+            effect: self.row((c, r)).effects[alternative],
+        };
+        let mut all: Vec<Finding<'_>> = self.selected().into_iter().map(finding).collect();
+        all.retain(|finding| finding.effect.is_cost());
+        all.sort_by_key(|finding| std::cmp::Reverse(finding.effect.severity()));
+        let topic = |finding: &Finding<'_>| finding.effect.change.statistic.metric.topic;
+        let is_first =
+            |(i, cost): &(usize, &Finding<'_>)| all[..*i].iter().all(|c| topic(c) != topic(cost));
+        all.iter().enumerate().filter(is_first).map(|(_, cost)| *cost).collect()
+    }
+
+    /// Returns whether an alternative passes the guard: good if it does, and bad if it does not. It is
+    /// neither if a regression is unclear or a problem gets worse.
+    pub fn verdict(&self, alternative: usize) -> Tone {
+        verdict(self.findings(alternative).map(|finding| finding.effect))
+    }
+
+    /// Returns the line that names what was tested, without a final period.
+    pub fn tested(&self) -> String {
+        let names: Vec<&str> = self.conditions.iter().map(|condition| condition.name).collect();
+        format!("Tested in {}: {}", plural(names.len(), "condition"), names.join(", "))
+    }
+
+    fn row(&self, (condition, row): Place) -> &Row {
+        &self.conditions[condition].rows[row]
+    }
+
+    /// Returns the rows of the summary table.
+    ///
+    /// A setting has much the same effect in most conditions. So each alternative gets one row for
+    /// the worst case of each metric that gets worse, and one for each topic that improves.
+    fn selected(&self) -> Vec<Place> {
+        let places = self.conditions.iter().enumerate();
+        let places = places.flat_map(|(c, all)| (0..all.rows.len()).map(move |r| (c, r)));
+        let places: Vec<Place> = places.filter(|&place| !self.repeats_detection(place)).collect();
+        let mut shown: Vec<Place> =
+            places.iter().copied().filter(|&p| self.row(p).is_pinned).collect();
+        let mut show = |fits: &dyn Fn(Place) -> bool, is_told: &dyn Fn(Place) -> bool| {
+            if !shown.iter().any(|&place| is_told(place)) {
+                shown.extend(places.iter().find(|&&place| fits(place)));
+            }
+        };
+        let metric = |place: Place| self.row(place).statistic.metric;
+        let alternatives = places.first().map_or(0, |&place| self.row(place).effects.len());
+        let all = || (0..alternatives).flat_map(|i| places.iter().map(move |&place| (i, place)));
+        for (i, place) in all().filter(|&(i, place)| self.row(place).effects[i].is_cost()) {
+            let own =
+                |other: Place| (metric(other) == metric(place)).then(|| self.row(other).effects[i]);
+            let worst = places.iter().filter_map(|&other| own(other)).max_by_key(Effect::severity);
+            let Some(Effect { grade, change }) = worst else { continue };
+            let least = 1.0 + (change.factor() - 1.0) / SIMILAR;
+            let fits = |p| own(p).is_some_and(|e| e.grade == grade && e.change.factor() >= least);
+            let is_small = |p| change.factor() < LARGE && own(p).is_some_and(|e| e.is_cost());
+            show(&fits, &|place| fits(place) || is_small(place));
+        }
+        for (i, place) in all() {
+            let is_better = |other: Place| {
+                metric(other).topic == metric(place).topic
+                    && self.row(other).effects[i].grade == Grade::Better
+            };
+            let is_main = scorecard::all().any(|main| main.metric == metric(place));
+            let is_large = self.row(place).effects[i].change.factor() <= 1.0 / LARGE;
+            if is_better(place) && is_large && (is_main || metric(place).is_problem()) {
+                show(&|other| other == place, &is_better);
+            }
+        }
+        shown.sort_unstable();
+        shown
+    }
+
+    /// Returns whether a row is a convergence time that says the same as the failure detection time.
+    fn repeats_detection(&self, place: Place) -> bool {
+        let row = self.row(place);
+        let is_same = |other: &Row| {
+            let agree = |(a, b): (&Effect, &Effect)| {
+                a.grade <= b.grade.max(Grade::Worse)
+                    && a.change.factor() <= LARGE * b.change.factor().max(1.0)
+            };
+            other.statistic == Statistic::new(&metrics::DETECTION_ALL, row.statistic.aggregate)
+                && row.effects.iter().zip(&other.effects).all(agree)
+        };
+        row.statistic.metric == &metrics::CONVERGENCE
+            && !row.is_pinned
+            && self.conditions[place.0].rows.iter().any(is_same)
+    }
+
+    /// Returns a table with a row for each metric that changes, or with `all`, for each metric. Its
+    /// columns are the condition, the metric, and the `names` of the baseline and the alternatives.
+    pub fn table(&self, names: &[&str], all: bool) -> Table {
+        let (selected, mut rows) = (self.selected(), Vec::new());
+        for (c, condition) in self.conditions.iter().enumerate() {
+            let first = rows.len();
+            let shown = condition.rows.iter().enumerate();
+            for (_, row) in shown.filter(|(r, _)| all || selected.contains(&(c, *r))) {
+                let baseline = scorecard::format(&row.statistic, row.baseline);
+                let baseline = Cell::number(baseline, row.baseline.unwrap_or(f64::INFINITY));
+                let values: Vec<Cell> =
+                    [baseline].into_iter().chain(row.effects.iter().map(Effect::cell)).collect();
+                let heading = format!("{} ({})", condition.label, plural(condition.runs, "run"));
+                let heading = if rows.len() == first { heading } else { String::new() };
+                rows.push([vec![heading.into(), label(&row.statistic).into()], values].concat());
+            }
+        }
+        let head = ["Condition", "Metric"].map(str::to_owned).into_iter();
+        Table {
+            head: head.chain(names.iter().map(|name| format!(">{name}"))).collect(),
+            rows,
+            more: 0,
+        }
+    }
+
+    /// Returns the note that explains a table and its marks, given the limit of the guard.
+    pub fn legend(table: &Table, limit: f64) -> String {
+        let has = |mark| table.rows.iter().flatten().any(|cell| cell.text.ends_with(mark));
+        let marks = [(" ✗", format!("over {limit}x worse")), (" ?", "may be chance".to_owned())];
+        let used = marks.iter().filter(|(mark, _)| has(*mark));
+        let used: String = used.map(|(mark, text)| [mark, ": ", text, "."].concat()).collect();
+        format!("Times are medians. Counts are totals.{used}")
+    }
+
+    /// Renders the first alternative as CSV, with one row per condition and metric.
+    pub fn csv(&self) -> String {
+        let row = |Finding { condition, effect }| {
+            let [a, b] =
+                effect.change.values.map(|v| v.map_or_else(String::new, |v| v.to_string()));
+            let ConditionResults { name, runs, .. } = condition;
+            let (statistic, grade) = (effect.change.statistic, effect.grade.name());
+            format!(
+                "{name},{runs},{statistic},{},{a},{b},{grade}\n",
+                crate::units::name(statistic.unit())
+            )
+        };
+        let head = "condition,runs,statistic,unit,a,b,grade\n".to_owned();
+        head + &self.findings(0).map(row).collect::<String>()
+    }
+
+    /// Returns the results as JSON. `names` are those of the baseline and the alternatives.
+    pub fn json(&self, names: &[&str]) -> Value {
+        let row = |row: &Row| {
+            let value = |value: Option<f64>| match value {
+                Some(f64::INFINITY) => json!("never"),
+                value => json!(value),
+            };
+            let values = row.effects.iter().map(|effect| effect.change.values[1]);
+            let values = names.iter().zip([row.baseline].into_iter().chain(values));
+            let grades = names[1..].iter().zip(&row.effects);
+            json!({
+                "statistic": row.statistic.to_string(),
+                "values": Value::from_iter(values.map(|(name, v)| (*name, value(v)))),
+                "grades": Value::from_iter(grades.map(|(name, e)| (*name, e.grade.name()))),
+            })
+        };
+        let condition = |c: &ConditionResults| json!({"name": c.name, "runs": c.runs, "metrics": Value::from_iter(c.rows.iter().map(row))});
+        self.conditions.iter().map(condition).collect()
+    }
+}
+
+impl Grade {
+    /// Returns the name in JSON and CSV.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Better => "better",
+            Self::Same => "same",
+            Self::Worse => "worse",
+            Self::Excused => "excused",
+            Self::Unclear => "unclear",
+            Self::Excessive => "excessive",
+        }
+    }
+}
+
+/// Returns whether effects pass the guard. See [`Results::verdict`].
+pub fn verdict(effects: impl IntoIterator<Item = Effect>) -> Tone {
+    let mut tone = Tone::Good;
+    for effect in effects {
+        match effect.grade {
+            Grade::Excessive => return Tone::Bad,
+            Grade::Unclear => tone = Tone::Plain,
+            Grade::Worse if effect.change.statistic.metric.is_problem() => tone = Tone::Plain,
+            _ => {}
+        }
+    }
+    tone
+}
+
+/// Renders a table of [`Results::table`] for a terminal, with each condition on a line of its own.
+pub fn text(table: &Table, width: usize, color: bool) -> String {
+    // Headings may be wider than the labels, so their lines are numbered and then replaced.
+    let (mut narrow, mut headings) = (table.clone(), Vec::new());
+    narrow.head.splice(..2, [String::new()]);
+    narrow.rows.clear();
+    for row in &table.rows {
+        if !row[0].text.is_empty() {
+            let number = Cell::from(format!("#{}", headings.len()));
+            narrow.rows.push([vec![number], vec![Cell::default(); row.len() - 2]].concat());
+            headings.push(&row[0].text);
+        }
+        narrow.rows.push(row[1..].to_vec());
+    }
+    let line = |line: &str| {
+        let heading = line.strip_prefix("  #").and_then(|n| headings.get(n.parse::<usize>().ok()?));
+        format!("{}\n", heading.map_or(line, |heading| heading.as_str()))
+    };
+    narrow.text(width, color).lines().map(line).collect()
+}
+
+/// Returns the label of a row, in which a time without a percentile is a median.
+fn label(statistic: &Statistic) -> String {
+    let usual = Statistic::default_for(statistic.metric);
+    let name = match statistic.metric {
+        metric if metric == &metrics::DISSEMINATION_T100 => "Dissemination".to_owned(),
+        metric if metric == &metrics::FALSE_POSITIVES => "False positives".to_owned(),
+        metric if metric == &metrics::POST_PARTITION_FALSE_POSITIVES => {
+            "Marked dead after heal".to_owned()
+        }
+        _ => scorecard::label(&usual),
+    };
+    match (statistic.metric.kind, statistic.aggregate) {
+        (MetricKind::Trend, Aggregate::Percentile(p)) => format!("{name}, p{p}"),
+        (MetricKind::Trend, Aggregate::Max) => format!("{name}, max"),
+        _ if *statistic == usual || statistic.counts_events() => name,
+        _ => scorecard::label(statistic),
+    }
+}

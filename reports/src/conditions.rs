@@ -20,6 +20,8 @@ use crate::{
 
 /// The p-value up to which a change is real. It is strict, because there are many rows.
 const SIGNIFICANCE: f64 = 0.01;
+/// The same for a problem beyond the limit, which is more costly to miss.
+const PROBLEM_SIGNIFICANCE: f64 = 0.05;
 /// The p-value up to which a regression beyond the limit, or a worse problem, is worth more runs.
 const SUSPICION: f64 = 0.1;
 /// The same for a time. A percentile jumps when a few samples change, so its test has little power.
@@ -88,6 +90,7 @@ impl Effect {
                     ..=SIGNIFICANCE if factor < 1.0 => Grade::Better,
                     ..=SIGNIFICANCE if is_beyond => Grade::Excessive,
                     ..=SIGNIFICANCE => Grade::Worse,
+                    ..=PROBLEM_SIGNIFICANCE if is_beyond && is_problem => Grade::Excessive,
                     _ if is_new => Grade::Unclear,
                     ..=TAIL_SUSPICION if is_beyond && change.events.is_none() => Grade::Unclear,
                     ..=SUSPICION if is_beyond || is_problem && factor >= LARGE => Grade::Unclear,

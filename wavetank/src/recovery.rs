@@ -7,13 +7,18 @@ use wavetank_reports::{
     report::{ProblemCase, ProblemKind},
     units::time,
 };
-use wavetank_scenarios::{Fault, FuzzBounds, write_duration};
+use wavetank_scenarios::{CheckedScenario, Fault, write_duration};
 use wavetank_sim_core::{
+    expectation::Deadline,
     metrics::{self, Metric},
     outcome::Reason,
     plan::{Action, Candidates, Entry, Plan, RepeatInterval, RepeatLimit, When},
     threshold::Threshold,
 };
+
+/// The number of late false positives at which a node counts as flapping. With steady packet loss,
+/// any settings cause one now and then, and hundreds of cases can hit one node twice.
+const FLAPS: usize = 3;
 
 /// Returns when the timeline's last event ends. An event that repeats forever, or that waits for
 /// the cluster, is taken to last until `horizon`. A condition that never ends counts from its
@@ -62,20 +67,34 @@ pub(crate) struct Overdue<'a> {
     due: Nanos,
 }
 
-/// Returns the most harmful problem from which the cluster did not recover in time after the last
-/// fault, which ended at `quiet`.
+/// Returns a problem from which the cluster did not recover in time after the last fault, which
+/// ended at `quiet`. The report must have its incidents.
 pub(crate) fn overdue<'a>(
     report: &'a Report,
     quiet: Nanos,
-    bounds: &FuzzBounds,
+    scenario: &CheckedScenario,
 ) -> Option<Overdue<'a>> {
     let heals = report.view(&metrics::HEAL).samples();
     let healed = heals.iter().filter_map(|heal| Some(heal.origin.time_ns + heal.value?));
     let healed = healed.fold(quiet, Nanos::max);
-    report.problems().into_iter().find_map(|kind| {
+    let (bounds, cluster) = (&scenario.fuzz, &scenario.plan.cluster);
+    let repairs = cluster.configs.iter().map(|c| Deadline::detection(c, cluster.slots()).expires);
+    let repaired = healed.saturating_add(repairs.max().unwrap_or(0));
+    let mut problems = report.problems();
+    // A split comes first, because it causes other problems.
+    problems.sort_by_key(|kind| kind.metric != &metrics::SPLIT_CHECK);
+    problems.into_iter().find_map(|kind| {
         // A partition lasts for the layers above gossip until its sides have merged.
-        let start = if is_of_lists(kind.metric) { quiet } else { healed };
+        let is_of_lists = [&metrics::SPLIT_CHECK, &metrics::MEMBERS_CHECK].contains(&kind.metric);
+        let start = if is_of_lists { quiet } else { healed };
         let (case, due) = kind.cases.iter().find_map(|case| {
+            // Each false positive is refuted in time, so no health check fails while nodes flap.
+            if kind.metric == &metrics::FALSE_POSITIVES {
+                let is_late = |c: &&ProblemCase<'_>| c.subject == case.subject && c.from > repaired;
+                let is_flapping =
+                    is_late(&case) && kind.cases.iter().filter(is_late).count() >= FLAPS;
+                return is_flapping.then_some((*case, repaired));
+            }
             let due = start.saturating_add(case.deadline?);
             let is_late = match case.until {
                 Some(until) => until > due,
@@ -92,29 +111,34 @@ pub(crate) fn overdue<'a>(
     })
 }
 
-fn is_of_lists(check: &Metric) -> bool {
-    [&metrics::SPLIT_CHECK, &metrics::MEMBERS_CHECK].contains(&check)
-}
-
-/// Returns whether only Serf's `leaving` status keeps the member lists wrong (serf S3). Autopilot's
-/// force-leave exposes that bug after any outage of a server, whatever the gossip settings.
+/// Returns whether only Serf's `leaving` status makes a problem late (serf S3). Autopilot's
+/// force-leave can expose that bug after any outage of a server, whatever the gossip settings.
 fn is_stuck_leaving(report: &Report, check: &Metric, case: &ProblemCase<'_>) -> bool {
     // `convergence` follows memberlist's lists, which have no such status.
     let Some(convergence) = report.view(&metrics::CONVERGENCE).median() else { return false };
-    is_of_lists(check)
-        && (case.reason == Some(Reason::StuckLeaving)
-            || report.view(&metrics::STUCK_LEAVING).count() > 0
-            || Some(convergence) <= case.deadline)
+    let incidents = report.runs.iter().flat_map(|run| &run.troubles);
+    let mut stuck = incidents.filter(|incident| incident.metric == metrics::STUCK_LEAVING.name);
+    if check == &metrics::MEMBERS_CHECK {
+        // A period keeps the reason with which it began, such as a pause.
+        case.reason == Some(Reason::StuckLeaving) || stuck.any(|one| one.subject == case.subject)
+    } else {
+        // The split check can notice a merge late if a member returns as `leaving`.
+        check == &metrics::SPLIT_CHECK
+            && stuck.next().is_some()
+            && Some(convergence) <= case.deadline
+    }
 }
 
 impl Overdue<'_> {
     /// Returns a headline, the problem, and how late the recovery was.
     pub fn describe(&self) -> Vec<String> {
         let (label, quiet) = (self.kind.label(), time(self.quiet));
-        let headline = match self.case.until {
-            Some(until) => format!("{label} until {}, which is too late.", time(until)),
-            None => format!("{label} that lasts until the end of the run."),
+        let headline = match (self.case.deadline, self.case.until) {
+            (None, _) => "Repeated false positives that no recent fault explains.".to_owned(),
+            (_, Some(until)) => format!("{label} until {}, after its deadline.", time(until)),
+            (_, None) => format!("{label} that lasts until the end of the run."),
         };
+        let mut lines = vec![headline, format!("{}.", self.kind.describe(&self.case))];
         let mut timing = format!("The last fault ended at {quiet}");
         if self.start > self.quiet {
             timing = format!("{timing}, and the partition healed at {}", time(self.start));
@@ -122,13 +146,16 @@ impl Overdue<'_> {
         if self.due > self.start && self.case.from <= self.start {
             timing = format!("{timing}. Recovery was due at {}", time(self.due));
         }
-        vec![headline, format!("{}.", self.kind.describe(&self.case)), timing + "."]
+        lines.extend((self.quiet > 0).then(|| timing + "."));
+        lines
     }
 
-    /// Returns a threshold that this problem fails, and that a timely recovery from it would meet.
+    /// Returns a threshold that this problem fails. If the problem has a deadline, a timely recovery
+    /// meets the threshold.
     pub fn threshold(&self) -> Threshold {
         let allowed = self.due - self.start.min(self.case.from);
-        let expression = match allowed.min(self.case.duration.unwrap_or(0)) / SECOND {
+        let length = self.case.deadline.and(self.case.duration).unwrap_or(0);
+        let expression = match allowed.min(length) / SECOND {
             0 => "count == 0".to_owned(),
             seconds => format!("duration < {}", write_duration(seconds * SECOND)),
         };

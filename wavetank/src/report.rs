@@ -178,7 +178,7 @@ impl ScenarioReport {
         let checked = Scenario::raw("scenario", &self.file).check().expect("the report's scenario");
         let horizon = checked.plan.duration.saturating_sub(checked.fuzz.settle);
         let quiet = recovery::faults_end(&checked.plan, horizon);
-        if let Some(overdue) = recovery::overdue(self, quiet, &checked.fuzz) {
+        if let Some(overdue) = recovery::overdue(self, quiet, &checked) {
             let verdict = self.verdict(&overdue.threshold());
             panic!("{}\n{}", overdue.describe().join("\n"), self.reproduction(&[&verdict], 1));
         }

@@ -42,6 +42,12 @@ section. After the faults stop, every health check must pass again within its
 deadline. Updates must also not need push/pull sync more often than with the
 product's defaults. The first failure is shrunk to a minimal scenario file.
 
+Faults that can need an operator are opt-in. List them in `fuzz.extra_faults`:
+  readdress       Restarts at a new address; finds exits after a name conflict
+  reuse-address   New nodes at the addresses of stopped ones
+  wipe            Restarts without Raft state or Alertmanager silences
+  permanent-loss  Loss of servers, ring instances or Docker managers
+
 The scenario's `thresholds` do not apply. Each case must meet those in
 `fuzz.thresholds` and --require. The same --seed gives the same cases.
 
@@ -205,6 +211,7 @@ fn text(plan: &Plan, ignored: usize, result: &FuzzResult, out: &Path, screen: &S
         let faults = plural(failure.faults.len(), "fault");
         let text = match result.cases {
             0 => "FAIL: gossip misses more updates than with the defaults".to_owned(),
+            _ if failure.faults.is_empty() => "FAIL: the scenario fails on its own".to_owned(),
             case => format!("FAIL: case {case} failed; the minimal scenario has {faults}"),
         };
         (style::BOLD_RED, text)

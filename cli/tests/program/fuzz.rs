@@ -53,6 +53,26 @@ fn the_bounds_and_thresholds_of_the_fuzz_section_apply() {
 }
 
 #[test]
+fn a_cluster_that_keeps_flapping_has_not_recovered() {
+    let shell = Shell::new();
+    shell.write("mine.yaml", &format!("{CLUSTER}fuzz: {{properties: recovers}}\n"));
+    let lossy = "fuzz mine.yaml --cases 1 --loss 20%";
+    assert_eq!(shell.run(lossy).code, 0);
+    let impatient = "--set suspicion_mult=1 --set disable_tcp_pings=true --set indirect_checks=0";
+    let done = shell.run(&format!("{lossy} {impatient}"));
+    assert!(done.code == 99 && done.out.contains("false positives"), "{}{}", done.out, done.err);
+    assert_eq!(shell.run("run mine-failure.yaml").code, 99);
+}
+
+#[test]
+fn a_missing_reconnect_is_blamed_only_if_reconnecting_helps() {
+    let shell = Shell::new();
+    shell.write("mine.yaml", &format!("{CLUSTER}fuzz: {{faults: restart, max_faults: 1}}\n"));
+    let done = shell.run("fuzz mine.yaml --cases 2 --latency 5ms --set tcp_timeout=1ms");
+    assert!(done.out.contains("never joined") && !done.out.contains("Fix:"), "{}", done.out);
+}
+
+#[test]
 fn too_few_retransmits_are_found_and_blamed_but_slow_gossip_is_not() {
     let shell = Shell::new();
     let fuzz = "fuzz: {faults: update, properties: no-missed-updates}";
@@ -68,7 +88,7 @@ fn too_few_retransmits_are_found_and_blamed_but_slow_gossip_is_not() {
 }
 
 #[test]
-fn opt_in_faults_find_an_agent_exit_and_a_lost_quorum() {
+fn opt_in_faults_find_an_agent_exit_a_lost_quorum_and_a_dead_instance() {
     let shell = Shell::new();
     for (cluster, fault, finding) in [
         ("serf-lan, nodes: 4", "readdress", "Agent exit"),
@@ -77,6 +97,7 @@ fn opt_in_faults_find_an_agent_exit_and_a_lost_quorum() {
             "permanent-loss",
             "Leader outage",
         ),
+        ("dskit, nodes: 3", "reuse-address", "no auto-forget"),
     ] {
         let fuzz = format!("{{faults: {fault}, max_faults: 1, max_nodes: 100%, max_duration: 2s}}");
         let text = format!("version: 1\nname: mine\nduration: 1s\ncluster: {{preset: {cluster}}}");

@@ -26,7 +26,7 @@ pub(crate) const FUZZ: &[Key] = keys! {
     "faults" otherwise "all that apply and are not opt-in": ValueType::Definition("fault-kinds"), "Kinds of fault to generate: `crash`, `leave`, `restart`, `update`, `pause`, `slow`, `loss`, `delay`, `duplicate`, `block` and `partition`. With servers, also `disk`. With services, `fail-service`, `flap-service` and `deregister-service`. With locks, `release-lock`. The opt-in kinds are `readdress`, `reuse-address`, `wipe` and `permanent-loss`.";
     "extra_faults" otherwise "none": ValueType::Definition("fault-kinds"), "Kinds of fault to generate in addition to `faults`. Use it to add opt-in kinds to the defaults.";
     "max_faults" default "3": ValueType::Number(1, 100), "Maximum number of faults per case.";
-    "max_duration" default "2m": DURATION, "Maximum length of a fault, or downtime of a restart.";
+    "max_duration" otherwise "`2m`, or more for partitions": DURATION, "Maximum length of a fault, or downtime of a restart. By default, a partition can last at least twice the preset's deadline for detecting a crash, so that both sides can mark each other dead.";
     "max_nodes" default "30%": SHARE, "Maximum fraction of the nodes that one fault affects. A fault affects at least one node.";
     "max_loss" default "40%": SHARE, "Maximum probability of `loss` and `duplicate`.";
     "max_delay" default "200ms": DURATION, "Maximum added latency of `delay`, time per message of `slow`, and time per write of `disk`.";
@@ -222,6 +222,8 @@ pub struct FuzzBounds {
     /// Whether faults can target the leader, the followers or the servers. The cluster must have
     /// servers.
     pub targets_servers: bool,
+    /// Whether the cluster has a dskit ring, in which a new node registers a new instance.
+    pub has_ring: bool,
     /// The nodes that the cluster can lose for good. Without any, `crash` and `leave` target the
     /// essential nodes.
     pub expendable: Vec<Targets>,
@@ -236,6 +238,8 @@ pub struct FuzzBounds {
     pub max_faults: usize,
     /// Maximum length of a fault, in nanoseconds.
     pub max_duration: Nanos,
+    /// The factor by which partitions last longer than other faults.
+    pub partition_scale: u64,
     /// Maximum fraction of the nodes that one fault affects.
     pub max_nodes: f64,
     /// Maximum probability of loss and duplication.
@@ -274,14 +278,18 @@ pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBo
         fields.at("faults").error("expected at least one kind of fault", "such as `[crash, loss]`");
     }
     let max_faults = fields.or_default::<u64>("max_faults") as usize;
-    let mut time = |key| {
-        let Duration(time) = fields.or_default(key);
+    let preset = fields.whole.cx.preset.get();
+    let detection = preset.zip(cluster).map(|(p, c)| Deadline::detection(&p.config, c.slots()).due);
+    let (max_duration, partition_scale) = match fields.optional("max_duration") {
+        Some(Duration(time)) => (time, 1),
+        None => (2 * MINUTE, detection.map_or(1, |due| due.div_ceil(MINUTE))),
+    };
+    let Duration(max_delay) = fields.or_default("max_delay");
+    for (key, time) in [("max_duration", max_duration), ("max_delay", max_delay)] {
         if time < MILLISECOND {
             fields.at(key).error("duration must be at least 1ms", "");
         }
-        time
-    };
-    let (max_duration, max_delay) = (time("max_duration"), time("max_delay"));
+    }
     let [max_nodes, max_loss] =
         ["max_nodes", "max_loss"].map(|key| fields.or_default::<Share>(key).0);
     let needed = cluster.map_or(0, settling_time);
@@ -305,12 +313,14 @@ pub(super) fn read(fields: &mut Fields<'_>, cluster: Option<&Cluster>) -> FuzzBo
     FuzzBounds {
         faults,
         targets_servers: has_servers,
+        has_ring: preset.and_then(|p| p.config.app).is_some_and(|app| app.kind == Kind::Ring),
         expendable,
         essential,
         services,
         locks,
         max_faults,
         max_duration,
+        partition_scale,
         max_nodes,
         max_loss,
         max_delay,

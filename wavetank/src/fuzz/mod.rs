@@ -12,7 +12,7 @@ use proptest::{
 };
 use wavetank_applications::app::Kind;
 use wavetank_protocol::Nanos;
-use wavetank_reports::{Report, ScenarioInfo};
+use wavetank_reports::{Report, ScenarioInfo, report::RunWithCurves};
 use wavetank_scenarios::{CheckedScenario, FuzzBounds, Property};
 use wavetank_sim_core::{
     metrics::{self, Topic},
@@ -23,8 +23,8 @@ use wavetank_sim_core::{
 use crate::{
     Error, Options, Scenario,
     recovery::{self, Overdue},
+    run::{FinishedRun, run_batch},
     strategies::{Faults, Template},
-    study::{Job, run_all},
 };
 
 /// The number of cases that run in parallel. It does not affect which case fails first.
@@ -102,7 +102,7 @@ impl Condition {
 pub struct Fix {
     /// The cause and what to change, in full sentences.
     pub advice: String,
-    /// Paths and values with which the failing scenario was seen to pass. May be empty.
+    /// Paths and values that make the failing scenario pass. May be empty.
     pub settings: Vec<(String, String)>,
 }
 
@@ -191,7 +191,7 @@ pub fn fuzz(
     }
     while failure.is_none()
         && cases < request.cases
-        && !fuzzer.is_stopped()
+        && !is_stopped(options)
         && (cases == 0 || !out_of_time())
         && checks.iter().any(|check| check.condition.is_some())
     {
@@ -232,7 +232,7 @@ pub fn fuzz(
         }
         progress(FuzzProgress::Passed(cases));
     }
-    Ok(FuzzResult { cases, checks, failure, stuck_leaving, stopped: fuzzer.is_stopped() })
+    Ok(FuzzResult { cases, checks, failure, stuck_leaving, stopped: is_stopped(options) })
 }
 
 fn checks(template: &Template, request: &FuzzRequest) -> Result<Vec<Check>, Error> {
@@ -255,10 +255,12 @@ fn checks(template: &Template, request: &FuzzRequest) -> Result<Vec<Check>, Erro
             Some(Condition::Meets(t.clone())),
         )
     });
-    let nothing = "nothing to check; add `fuzz.properties` or `fuzz.thresholds`";
-    Some(properties.chain(thresholds).collect::<Vec<_>>())
-        .filter(|all| !all.is_empty())
-        .ok_or(Error::Usage(nothing.to_owned()))
+    let all: Vec<Check> = properties.chain(thresholds).collect();
+    if all.is_empty() {
+        let text = "nothing to check; add `fuzz.properties` or `fuzz.thresholds`";
+        return Err(Error::Usage(text.to_owned()));
+    }
+    Ok(all)
 }
 
 /// Describes how a run violates a threshold: a headline, and the related problem.
@@ -270,10 +272,15 @@ fn violation(report: &Report, threshold: &Threshold) -> Vec<String> {
             "Member lists are still wrong at the end.".into()
         }
         None if *metric == &metrics::LEADER_DOWNTIME => "There is no leader at the end.".into(),
+        _ if *metric == &metrics::RAFT_VIOLATIONS => {
+            "A Raft term had two leaders, or a committed write was lost.".into()
+        }
         _ => format!("Expected {} {expression}, but found {}.", metric.name, verdict.found()),
     };
     let problems = report.problems();
-    let kind = problems.iter().find(|kind| kind.metric == *metric).or(problems.first());
+    // The worst problem is the likely cause only of something that never completed.
+    let worst = problems.first().filter(|_| verdict.actual.is_none());
+    let kind = problems.iter().find(|kind| kind.metric == *metric).or(worst);
     let problem = kind.and_then(|kind| {
         Some(format!("{}: {}.", kind.label(), kind.describe(kind.cases.first()?)))
     });
@@ -311,11 +318,19 @@ fn reconnection(scenario: &CheckedScenario, report: &Report) -> Option<Fix> {
 /// Runs each scenario's first seed in parallel. After an interrupt, returns the reports up to the
 /// first gap.
 fn run_each(scenarios: &[CheckedScenario], options: Options<'_>) -> Result<Vec<Report>, Error> {
-    let jobs: Vec<Job<'_>> =
-        scenarios.iter().map(|c| Job::new(&c.plan, &c.hash, c.plan.seed)).collect();
-    let runs = run_all(&jobs, options, None, &mut Vec::new())?.into_iter().enumerate();
-    let runs = runs.map_while(|(i, (job, run))| (i == job).then_some(run));
+    let plans: Vec<_> = scenarios.iter().map(|c| (&c.plan, c.plan.seed)).collect();
+    let keep = |_, ran: FinishedRun| Ok(RunWithCurves::from(ran.into_outcome()?).run);
+    let runs = run_batch(&plans, options, &|_, _| false, &keep).map_err(Error::Runtime)?;
+    if runs.len() < plans.len() && !is_stopped(options) {
+        return Err(Error::Runtime("not enough memory for the results; raise --memory".to_owned()));
+    }
+    let runs = runs.into_iter().enumerate();
+    let runs = runs.map_while(|(i, (job, run))| run.filter(|_| i == job));
     Ok(runs.map(|run| Report::from_runs(ScenarioInfo::default(), vec![run], &[])).collect())
+}
+
+fn is_stopped(options: Options<'_>) -> bool {
+    options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
 }
 
 /// The run of one case.
@@ -340,10 +355,6 @@ struct Fuzzer<'a> {
 type Tree = Box<dyn ValueTree<Value = Case>>;
 
 impl Fuzzer<'_> {
-    fn is_stopped(&self) -> bool {
-        self.options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
-    }
-
     fn generate(&mut self, bounds: &FuzzBounds, count: u64) -> Result<Vec<Tree>, Error> {
         let strategy = self.template.cases(bounds).boxed();
         let trees = (0..count).map(|_| strategy.new_tree(&mut self.runner));
@@ -367,7 +378,7 @@ impl Fuzzer<'_> {
     }
 
     fn overdue<'t>(&self, trial: &'t Trial) -> Option<Overdue<'t>> {
-        recovery::overdue(&trial.report, trial.quiet, &self.template.original.fuzz)
+        recovery::overdue(&trial.report, trial.quiet, &self.template.original)
     }
 
     /// Returns whether a run violates a condition. A random schedule need not produce data for it.
@@ -391,7 +402,7 @@ impl Fuzzer<'_> {
     ) -> Result<(Case, Trial), Error> {
         while let Some(failing) = tree.take() {
             self.shrink(failing, condition, &mut best)?;
-            // Shrinking cannot lengthen one fault to do without another, but a new case can.
+            // One longer fault may replace two short ones. Only a new case can find it.
             let kinds = best.0.0.kinds();
             if kinds.len() > 1 {
                 let bounds = self.template.original.fuzz.clone();
@@ -460,9 +471,11 @@ impl Fuzzer<'_> {
         let mut fix = reconnection(&self.template.original, &trial.report);
         if let Some(Fix { settings, .. }) = &mut fix {
             let fixed = scenario.clone().with_settings(settings).check();
-            let rerun = self.run_checked(fixed.into_iter().collect())?.pop();
-            if rerun.is_none_or(|rerun| self.fails(&rerun, condition)) {
-                settings.clear();
+            match self.run_checked(fixed.into_iter().collect())?.pop() {
+                // The failure has another cause.
+                Some(rerun) if self.fails(&rerun, condition) => fix = None,
+                Some(_) => {}
+                None => settings.clear(),
             }
         }
         Ok(Counterexample {

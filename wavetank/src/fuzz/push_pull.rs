@@ -104,7 +104,7 @@ pub(super) fn compare(
     if !own.is_worse_than(defaults) {
         return Ok(Verdict::NoWorse(format!("{percent} vs. {usual}")));
     }
-    // Restore each setting that cannot stay as it is while the others still have their defaults.
+    // A setting is not to blame if resetting only the other suspects repairs the failure.
     let mut culprits = changed.clone();
     for setting in &changed {
         let others: Vec<&Setting> =

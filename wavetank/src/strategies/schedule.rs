@@ -114,7 +114,8 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
         .prop_map(|(time, kind)| if kind == 2 { time.div_ceil(20) } else { time });
     let percent = |most: f64| 0..=(100.0 * most) as u64;
     let severity = (percent(bounds.max_nodes), 1..=100_u32, 1..=max_delay, any::<bool>());
-    let max_loss = bounds.max_loss;
+    let (max_loss, partition_scale) = (bounds.max_loss, bounds.partition_scale);
+    let instance = if bounds.has_ring { ", instance_id: new" } else { "" };
     let (kinds, has_servers) = (select(bounds.faults.clone()).no_shrink(), bounds.targets_servers);
     let kind = (kinds, any::<Index>().no_shrink());
     let all = bounds.clone();
@@ -142,6 +143,7 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
                 Targets::Among(nodes) => format!("{{{nodes}, pick: {pick}}}"),
                 Targets::Exactly(nodes) => nodes,
             };
+            let duration = duration * if kind == Fault::Partition { partition_scale } else { 1 };
             let [start, length] = [at, duration].map(|time| write_duration(time * MILLISECOND));
             let once = |action: String| (0, format!("{{at: {start}, {action}}}"));
             let during =
@@ -160,7 +162,7 @@ fn fault(bounds: &FuzzBounds, window: Nanos) -> impl Strategy<Value = Event> + u
                 Fault::Leave => once(format!("leave: {{nodes: {who}}}")),
                 Fault::Restart => restart(""),
                 Fault::Readdress => restart(", address: new"),
-                Fault::ReuseAddress => restart(&format!(", name: new{wiped}")),
+                Fault::ReuseAddress => restart(&format!(", name: new{instance}{wiped}")),
                 Fault::Wipe => restart(wiped),
                 Fault::Update => once(format!("update: {{nodes: {who}}}")),
                 Fault::Pause => during(format!("pause: {{nodes: {who}}}")),

@@ -106,6 +106,19 @@ fn default_faults_never_remove_essential_nodes_or_their_data() {
 }
 
 #[test]
+fn partitions_last_longer_for_slow_presets_unless_the_scenario_limits_them() {
+    let scale = |preset: &str, fuzz: &str| {
+        let cluster = format!("{{preset: {preset}, nodes: 10}}");
+        let text = format!("{{version: 1, name: a, duration: 9s, cluster: {cluster}{fuzz}}}");
+        let scenario = wavetank::Scenario::parse(&text).expect("a scenario");
+        scenario.check().expect("valid").fuzz.partition_scale
+    };
+    assert_eq!(scale("serf-lan", ""), 1);
+    assert!(scale("dskit", "") > 1);
+    assert_eq!(scale("dskit", ", fuzz: {max_duration: 2m}"), 1);
+}
+
+#[test]
 fn strategies_generate_every_action_and_both_start_modes() {
     let mut runner = TestRunner::new_with_rng(
         Config::default(),

@@ -150,8 +150,8 @@ impl Overdue<'_> {
         lines
     }
 
-    /// Returns a threshold that this problem fails. If the problem has a deadline, a timely recovery
-    /// meets the threshold.
+    /// Returns a threshold that this problem fails. If the problem has a deadline, a timely
+    /// recovery meets the threshold.
     pub fn threshold(&self) -> Threshold {
         let allowed = self.due - self.start.min(self.case.from);
         let length = self.case.deadline.and(self.case.duration).unwrap_or(0);

@@ -2,18 +2,19 @@
 
 use clap::builder::PossibleValuesParser;
 use wavetank::{
-    Scenario,
-    conditions::{self, Condition, Finding, Grade, Results},
+    Plan, Scenario,
+    conditions::{self, Condition, Finding, Grade, Results, Status},
     reports::{
         self,
         document::{Cell, Table},
-        terminal::{TextPage, Tone, style},
+        terminal::{TextPage, style},
+        units::plural,
     },
 };
 
 use crate::{exit::Failure, screen::Screen};
 
-/// The most costs that are named below the table.
+/// The most costs or benefits that are named below the table.
 const MAX_COSTS: usize = 3;
 
 /// Options that choose and print conditions.
@@ -79,7 +80,7 @@ pub fn add_table(page: &mut TextPage, table: &Table, limit: f64) {
     page.line("");
     if !table.rows.is_empty() {
         page.out += &reports::conditions::text(table, page.width, page.color);
-        page.paragraph(2, style::FAINT, &Results::legend(table, limit));
+        Results::legend(table, limit).iter().for_each(|note| page.paragraph(2, style::FAINT, note));
     }
 }
 
@@ -87,7 +88,7 @@ pub fn add_table(page: &mut TextPage, table: &Table, limit: f64) {
 /// different conditions where possible.
 pub fn costs(results: &Results, alternative: usize) -> Vec<String> {
     let mut all = results.costs(alternative);
-    let fails = results.verdict(alternative) == Tone::Bad;
+    let fails = results.status(alternative) == Status::Failed;
     all.retain(|cost| !fails || cost.effect.grade == Grade::Excessive);
     let mut named: Vec<Finding<'_>> = Vec::new();
     for is_first_pass in [fails, false] {
@@ -101,14 +102,28 @@ pub fn costs(results: &Results, alternative: usize) -> Vec<String> {
             }
         }
     }
+    // Problems come first, but they must not hide a much worse time.
+    let largest = all.iter().find(|cost| !cost.effect.change.statistic.metric.is_problem());
+    let is_large = |cost: &&Finding<'_>| cost.effect.change.factor() > conditions::MAX_REGRESSION;
+    named.extend(largest.filter(is_large).filter(|cost| !named.contains(cost)));
     named.iter().map(Finding::describe).collect()
 }
 
-/// Returns the size and the packet loss of a scenario, for a heading.
-pub fn facts(scenario: &reports::ScenarioInfo) -> Vec<String> {
-    let nodes = scenario.facts.get("nodes").map(|nodes| reports::units::plural(nodes, "node"));
-    let loss = scenario.facts.get("loss").map_or("no", String::as_str);
-    nodes.into_iter().chain([format!("{loss} packet loss")]).collect()
+/// Describes the largest benefits of an alternative.
+pub fn benefits(results: &Results, alternative: usize) -> Vec<String> {
+    results.benefits(alternative).iter().take(MAX_COSTS).map(Finding::describe).collect()
+}
+
+/// Returns the size and the packet loss of a cluster, for a heading.
+pub fn facts(plan: &Plan, scenario: &reports::ScenarioInfo) -> Vec<String> {
+    let nodes = plan.cluster.simulated_slots();
+    let size = match plan.cluster.servers.as_ref().map(|servers| servers.slots.len()) {
+        Some(servers) => {
+            format!("{} and {}", plural(servers, "server"), plural(nodes - servers, "client"))
+        }
+        None => plural(nodes, "node"),
+    };
+    vec![size, format!("{} packet loss", scenario.facts.get("loss").map_or("no", String::as_str))]
 }
 
 /// Parses the value of `--max-regression`.

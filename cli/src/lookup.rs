@@ -4,11 +4,12 @@ use std::{fs, path::Path};
 
 use wavetank::{
     Plan, Scenario, Slot,
+    config_files::Imported,
     operator::slot_of,
     scenarios::{
         default_text,
         files::{MAX_FILE_BYTES, read_text_from},
-        library, presets, yaml,
+        idle_text, library, presets, yaml,
     },
 };
 
@@ -154,4 +155,27 @@ pub fn default_scenario(
     latency: Option<&str>,
 ) -> Scenario {
     Scenario::raw("default", &default_text(preset, nodes, loss, latency))
+}
+
+/// Returns a one-minute scenario without a timeline. It has the servers and services of `imported`.
+pub fn idle_scenario(
+    name: &str,
+    (preset, imported): (&str, Option<&Imported>),
+    nodes: u32,
+    [loss, latency]: [Option<&str>; 2],
+) -> Scenario {
+    let text = match imported {
+        Some(imported) => imported.idle_scenario(nodes, loss, latency),
+        None => idle_text(preset, nodes, loss, latency),
+    };
+    let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str()).unwrap_or(preset);
+    let name = format!("\"{}\"", folder::safe_name(stem));
+    let scenario = Scenario::raw("cluster", &text).set("name", name).set("duration", "1m");
+    without_coordinates(scenario, preset)
+}
+
+/// Turns off Serf's coordinates, which take a fifth of the run time and affect no other metric.
+pub fn without_coordinates(scenario: Scenario, preset: &str) -> Scenario {
+    let is_serf = presets::get(preset).is_some_and(|preset| preset.config.serf.is_some());
+    if is_serf { scenario.set("cluster.coordinates", false) } else { scenario }
 }

@@ -313,7 +313,7 @@ pub fn note_unused_servers(imported: &Imported, scenario: &Scenario, screen: &Sc
             imported.product
         ));
     }
-    if !imported.services.is_empty() {
+    if !imported.services.is_empty() && !scenario.text().starts_with("# Settings imported") {
         screen.note(
             "service definitions and `dns_config` were ignored; run `wavetank import` to create a \
              scenario with them",

@@ -113,25 +113,43 @@ impl Source {
         Ok((with_thresholds(with_changes(scenario, &changes), &self.require), imported))
     }
 
-    /// Like [`Self::scenario_or`], with a standard workload as the default scenario.
-    pub fn workload_or(
+    /// Like [`Self::scenario_or`], with updates from random nodes as the default scenario.
+    pub fn updates_or(&self, name: Option<&str>, screen: &Screen) -> Result<Scenario, Failure> {
+        let (loss, latency) = (self.loss.as_deref(), self.latency.as_deref());
+        let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
+            let of_preset = &presets::get(preset).unwrap_or(&presets::PRESETS[0]).config;
+            let config = imported.map_or(of_preset, |imported| &imported.config);
+            let text = Workload { preset, config, nodes, loss, latency }.dissemination_text();
+            lookup::without_coordinates(Scenario::raw("updates", &text), preset)
+        };
+        Ok(self.generated_or(name, default, screen)?.0)
+    }
+
+    /// Like [`Self::scenario_or`], with a cluster that has no timeline as the default scenario.
+    pub fn idle_or(
         &self,
         name: Option<&str>,
         screen: &Screen,
-        default: impl FnOnce(Workload<'_>) -> Scenario,
+    ) -> Result<(Scenario, Option<Imported>), Failure> {
+        let network = [self.loss.as_deref(), self.latency.as_deref()];
+        let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
+            let name = self.config.config.first().map_or(preset, String::as_str);
+            lookup::idle_scenario(name, (preset, imported), nodes, network)
+        };
+        self.generated_or(name, default, screen)
+    }
+
+    fn generated_or(
+        &self,
+        name: Option<&str>,
+        default: impl FnOnce(&str, u32, Option<&Imported>) -> Scenario,
+        screen: &Screen,
     ) -> Result<(Scenario, Option<Imported>), Failure> {
         let default = |preset: &str, nodes: u32, imported: Option<&Imported>| {
-            let (loss, latency) = (self.loss.as_deref(), self.latency.as_deref());
-            lookup::note_lan_latency(preset, latency, screen);
-            let of_preset = &presets::get(preset).unwrap_or(&presets::PRESETS[0]).config;
-            let config = imported.map_or(of_preset, |imported| &imported.config);
-            let scenario = default(Workload { preset, config, nodes, loss, latency });
-            // Coordinates take a fifth of a Serf cluster's run time and affect no other metric.
+            lookup::note_lan_latency(preset, self.latency.as_deref(), screen);
+            let scenario = default(preset, nodes, imported);
             let needs_coordinates = self.require.iter().any(|r| r.0.starts_with("coordinate"));
-            if config.serf.is_some() && !needs_coordinates {
-                return scenario.set("cluster.coordinates", "false");
-            }
-            scenario
+            if needs_coordinates { scenario.set("cluster.coordinates", true) } else { scenario }
         };
         let (scenario, imported) = self.scenario_or(name, default, screen)?;
         if let (Some(imported), Ok(checked)) = (&imported, scenario.check()) {

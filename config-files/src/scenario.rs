@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use wavetank_scenarios::{
-    CONFIG_KEYS, ConfigKey, Layer, Problem, canonical_key, default_text, presets,
+    CONFIG_KEYS, ConfigKey, Layer, Problem, canonical_key, default_text, idle_text, presets,
     yaml::{Node, documents},
 };
 
@@ -35,8 +35,18 @@ impl Imported {
             // Nomad's clients have no metadata, because they do not gossip.
             text = text.replace("update: {nodes: {", "update: {nodes: {nodes: servers, ");
         }
+        self.written_into(&text, nodes)
+    }
+
+    /// Like [`Self::scenario`], without a timeline.
+    pub fn idle_scenario(&self, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
+        self.written_into(&idle_text(self.preset, nodes, loss, latency), nodes)
+    }
+
+    /// Adds the settings, the servers and the services to a generated scenario.
+    fn written_into(&self, text: &str, nodes: u32) -> String {
         let preset = format!("  preset: {}\n", self.preset);
-        let (before, after) = text.split_once(&preset).unwrap_or((&text, ""));
+        let (before, after) = text.split_once(&preset).unwrap_or((text, ""));
         let mut out = format!("# Settings imported from {}.\n", self.title());
         if nodes == self.nodes {
             let _ = writeln!(out, "# Cluster size: {}.", single_line(&self.describe_nodes()));
@@ -78,6 +88,9 @@ impl Imported {
         }
         out += if self.dns.is_empty() { "" } else { "dns:\n" };
         out.extend(self.dns.iter().map(|setting| line("  ", setting)));
+        if timeline.is_empty() {
+            return out;
+        }
         out.extend(["timeline:\n", timeline]);
         let has_check = |service: &&Service| service.keys.iter().any(|(key, _)| *key == "check");
         if let Some(Service { name, .. }) = self.services.iter().find(has_check) {

@@ -3,6 +3,8 @@
 //! [`Effect::all`] grades each metric of one condition. [`Results`] holds the rows of all conditions,
 //! and renders those that change as a table. `tune` and `compare` share both.
 
+use std::cmp::Reverse;
+
 use serde_json::{Value, json};
 use wavetank_sim_core::{
     metrics::{self, PROBLEMS},
@@ -20,17 +22,21 @@ use crate::{
 
 /// The p-value up to which a change is real. It is strict, because there are many rows.
 const SIGNIFICANCE: f64 = 0.01;
-/// The same for a problem beyond the limit, which is more costly to miss.
+/// The p-value up to which an excessive regression needs no confirmation on more runs.
+const DECISIVE: f64 = 0.001;
+/// The significance for a problem beyond the limit, which is more costly to miss.
 const PROBLEM_SIGNIFICANCE: f64 = 0.05;
 /// The p-value up to which a regression beyond the limit, or a worse problem, is worth more runs.
-const SUSPICION: f64 = 0.1;
+const UNCLEAR: f64 = 0.1;
 /// The same for a time. A percentile jumps when a few samples change, so its test has little power.
-const TAIL_SUSPICION: f64 = 0.3;
+const UNCLEAR_TIME: f64 = 0.3;
 /// The tails that are compared, each with the number of samples that it needs.
 const TAILS: [(Percent, u64); 2] =
     [(Percent::thousandths(90_000), 50), (Percent::thousandths(99_000), 300)];
-/// Two changes of a metric that differ by less than this factor tell the same story.
+/// Two changes of a metric that differ by less than this factor are shown as one row.
 const SIMILAR: f64 = 1.5;
+/// Two gains of a topic that differ by more than this factor are both shown.
+const MUCH_LARGER: f64 = 4.0;
 
 /// What the runs show about a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +55,41 @@ pub enum Grade {
     Excessive,
 }
 
+/// What the runs show about settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    /// They pass, and more runs are unlikely to change that.
+    Confirmed,
+    /// They pass, but more runs could change that, or a problem gets worse.
+    Unconfirmed,
+    /// They fail the guard or a threshold.
+    Failed,
+}
+
+impl Status {
+    /// Returns whether effects pass the guard.
+    pub fn of(effects: impl IntoIterator<Item = Effect>) -> Self {
+        let status = |effect: Effect| match effect.grade {
+            Grade::Excessive => Self::Failed,
+            Grade::Unclear => Self::Unconfirmed,
+            _ if effect.is_cost() && effect.change.statistic.metric.is_problem() => {
+                Self::Unconfirmed
+            }
+            _ => Self::Confirmed,
+        };
+        effects.into_iter().map(status).max().unwrap_or(Self::Confirmed)
+    }
+
+    /// Returns the tone of its mark.
+    pub fn tone(self) -> Tone {
+        match self {
+            Self::Confirmed => Tone::Good,
+            Self::Unconfirmed => Tone::Plain,
+            Self::Failed => Tone::Bad,
+        }
+    }
+}
+
 /// The rule against regressions.
 #[derive(Clone, Copy, Debug)]
 pub struct Guard<'a> {
@@ -65,6 +106,8 @@ pub struct Effect {
     pub change: Change,
     /// What the runs show.
     pub grade: Grade,
+    /// Whether the regression is excessive with so much evidence that more runs would be wasted.
+    pub is_decisive: bool,
 }
 
 impl Effect {
@@ -79,6 +122,7 @@ impl Effect {
             let is_beyond = (factor > guard.limit || is_new && guard.limit.is_finite())
                 && !guard.exempt.contains(&statistic);
             let is_small = !change.is_trade_off() && factor > 1.0 / scorecard::TRADE_OFF;
+            let mut is_weak = false;
             let grade = match change.values {
                 _ if is_small => Grade::Same,
                 // Other metrics, such as the election time, vanish along with their problem.
@@ -88,16 +132,19 @@ impl Effect {
                 _ if is_new && is_beyond && is_common(statistic, reports[1]) => Grade::Excessive,
                 _ => match p_value(&statistic) {
                     ..=SIGNIFICANCE if factor < 1.0 => Grade::Better,
-                    ..=SIGNIFICANCE if is_beyond => Grade::Excessive,
+                    p @ ..=SIGNIFICANCE if is_beyond => {
+                        is_weak = p > DECISIVE && !is_problem;
+                        Grade::Excessive
+                    }
                     ..=SIGNIFICANCE => Grade::Worse,
                     ..=PROBLEM_SIGNIFICANCE if is_beyond && is_problem => Grade::Excessive,
                     _ if is_new => Grade::Unclear,
-                    ..=TAIL_SUSPICION if is_beyond && change.events.is_none() => Grade::Unclear,
-                    ..=SUSPICION if is_beyond || is_problem && factor >= LARGE => Grade::Unclear,
+                    ..=UNCLEAR_TIME if is_beyond && change.events.is_none() => Grade::Unclear,
+                    ..=UNCLEAR if is_beyond || is_problem && factor >= LARGE => Grade::Unclear,
                     _ => Grade::Same,
                 },
             };
-            Self { change, grade }
+            Self { change, grade, is_decisive: grade == Grade::Excessive && !is_weak }
         };
         statistics.iter().map(effect).collect()
     }
@@ -109,7 +156,7 @@ impl Effect {
 
     /// Returns a key that is highest for the cost that matters most.
     fn severity(&self) -> impl Ord + use<> {
-        let Self { grade, change } = *self;
+        let Self { grade, change, .. } = *self;
         let harm = PROBLEMS.iter().rev().position(|metric| *metric == change.statistic.metric);
         // The bits of positive numbers have the same order as the numbers.
         let factor = change.factor().to_bits();
@@ -127,8 +174,9 @@ impl Effect {
         let (mark, tone) = match self.grade {
             Grade::Excessive => (" ✗", Tone::Bad),
             Grade::Unclear => (" ?", Tone::Plain),
+            Grade::Excused => (" *", Tone::Bad),
             Grade::Same if looks_different => (" ?", Tone::Plain),
-            Grade::Worse | Grade::Excused if factor >= LARGE => ("", Tone::Bad),
+            Grade::Worse if factor >= LARGE => ("", Tone::Bad),
             Grade::Better if factor <= 1.0 / LARGE => ("", Tone::Good),
             _ => ("", Tone::Plain),
         };
@@ -241,23 +289,50 @@ impl Results {
 
     /// Returns the worst cost of an alternative for each topic, worst first. All are in the table.
     pub fn costs(&self, alternative: usize) -> Vec<Finding<'_>> {
+        self.by_topic(alternative, Effect::is_cost, |found| Reverse(found.effect.severity()))
+    }
+
+    /// Returns the largest benefit of an alternative for each topic. Times and problems come first,
+    /// starting with the first condition. All are in the table.
+    pub fn benefits(&self, alternative: usize) -> Vec<Finding<'_>> {
+        let rank = |Finding { condition, effect }: &Finding<'_>| {
+            let metric = effect.change.statistic.metric;
+            let is_time = metric.kind == MetricKind::Trend && metric != &metrics::CONVERGENCE;
+            let is_later = condition.name != self.conditions[0].name;
+            (!(is_time || metric.is_problem()), is_later, effect.change.factor().to_bits())
+        };
+        // Slower settings have longer deadlines, so they can pass a health check without being better.
+        let test = |e: &Effect| e.grade == Grade::Better && !e.change.statistic.metric.is_check();
+        self.by_topic(alternative, test, rank)
+    }
+
+    /// Returns the first of each topic among the sorted findings in the table that meet a test.
+    fn by_topic<K: Ord>(
+        &self,
+        alternative: usize,
+        test: fn(&Effect) -> bool,
+        rank: impl Fn(&Finding<'_>) -> K,
+    ) -> Vec<Finding<'_>> {
         let finding = |(c, r): Place| Finding {
             condition: &self.conditions[c],
             effect: self.row((c, r)).effects[alternative],
         };
         let mut all: Vec<Finding<'_>> = self.selected().into_iter().map(finding).collect();
-        all.retain(|finding| finding.effect.is_cost());
-        all.sort_by_key(|finding| std::cmp::Reverse(finding.effect.severity()));
-        let topic = |finding: &Finding<'_>| finding.effect.change.statistic.metric.topic;
-        let is_first =
-            |(i, cost): &(usize, &Finding<'_>)| all[..*i].iter().all(|c| topic(c) != topic(cost));
-        all.iter().enumerate().filter(is_first).map(|(_, cost)| *cost).collect()
+        all.retain(|finding| test(&finding.effect));
+        all.sort_by_key(rank);
+        let mut topics = Vec::new();
+        all.retain(|finding| {
+            let topic = finding.effect.change.statistic.metric.topic;
+            let is_new = !topics.contains(&topic);
+            topics.push(topic);
+            is_new
+        });
+        all
     }
 
-    /// Returns whether an alternative passes the guard: good if it does, and bad if it does not. It is
-    /// neither if a regression is unclear or a problem gets worse.
-    pub fn verdict(&self, alternative: usize) -> Tone {
-        verdict(self.findings(alternative).map(|finding| finding.effect))
+    /// Returns whether an alternative passes the guard.
+    pub fn status(&self, alternative: usize) -> Status {
+        Status::of(self.findings(alternative).map(|finding| finding.effect))
     }
 
     /// Returns the line that names what was tested, without a final period.
@@ -280,8 +355,8 @@ impl Results {
         let places: Vec<Place> = places.filter(|&place| !self.repeats_detection(place)).collect();
         let mut shown: Vec<Place> =
             places.iter().copied().filter(|&p| self.row(p).is_pinned).collect();
-        let mut show = |fits: &dyn Fn(Place) -> bool, is_told: &dyn Fn(Place) -> bool| {
-            if !shown.iter().any(|&place| is_told(place)) {
+        let mut show = |fits: &dyn Fn(Place) -> bool, is_covered: &dyn Fn(Place) -> bool| {
+            if !shown.iter().any(|&place| is_covered(place)) {
                 shown.extend(places.iter().find(|&&place| fits(place)));
             }
         };
@@ -292,19 +367,29 @@ impl Results {
             let own =
                 |other: Place| (metric(other) == metric(place)).then(|| self.row(other).effects[i]);
             let worst = places.iter().filter_map(|&other| own(other)).max_by_key(Effect::severity);
-            let Some(Effect { grade, change }) = worst else { continue };
+            let Some(Effect { grade, change, .. }) = worst else { continue };
             let least = 1.0 + (change.factor() - 1.0) / SIMILAR;
             let fits = |p| own(p).is_some_and(|e| e.grade == grade && e.change.factor() >= least);
-            let is_small = |p| change.factor() < LARGE && own(p).is_some_and(|e| e.is_cost());
+            let is_small = |p| {
+                grade == Grade::Worse
+                    && change.factor() < LARGE
+                    && own(p).is_some_and(|e| e.is_cost())
+            };
             show(&fits, &|place| fits(place) || is_small(place));
         }
         for (i, place) in all() {
+            let factor = |place: Place| self.row(place).effects[i].change.factor();
             let is_better = |other: Place| {
+                // A much larger gain in a time, such as in its tail, gets another row.
+                let is_time = metric(place).kind == MetricKind::Trend && factor(place) > 0.0;
                 metric(other).topic == metric(place).topic
                     && self.row(other).effects[i].grade == Grade::Better
+                    && !(is_time
+                        && other.0 == place.0
+                        && factor(other) > MUCH_LARGER * factor(place))
             };
             let is_main = scorecard::all().any(|main| main.metric == metric(place));
-            let is_large = self.row(place).effects[i].change.factor() <= 1.0 / LARGE;
+            let is_large = factor(place) <= 1.0 / LARGE;
             if is_better(place) && is_large && (is_main || metric(place).is_problem()) {
                 show(&|other| other == place, &is_better);
             }
@@ -354,13 +439,19 @@ impl Results {
         }
     }
 
-    /// Returns the note that explains a table and its marks, given the limit of the guard.
-    pub fn legend(table: &Table, limit: f64) -> String {
+    /// Returns the notes that explain a table and its marks, given the limit of the guard.
+    pub fn legend(table: &Table, limit: f64) -> Vec<String> {
         let has = |mark| table.rows.iter().flatten().any(|cell| cell.text.ends_with(mark));
-        let marks = [(" ✗", format!("over {limit}x worse")), (" ?", "may be chance".to_owned())];
+        let marks = [
+            (" ✗", format!("over {limit}x worse, or a new problem")),
+            (" *", "no worse than with the defaults".to_owned()),
+            (" ?", "may be chance".to_owned()),
+        ];
         let used = marks.iter().filter(|(mark, _)| has(*mark));
-        let used: String = used.map(|(mark, text)| [mark, ": ", text, "."].concat()).collect();
-        format!("Times are medians. Counts are totals.{used}")
+        let used = used.map(|(mark, text)| format!("{}: {text}.", mark.trim()));
+        let used = used.collect::<Vec<_>>().join(" ");
+        let units = "Times are medians, counts are totals, and traffic is per node.".to_owned();
+        [units, used].into_iter().filter(|note| !note.is_empty()).collect()
     }
 
     /// Renders the first alternative as CSV, with one row per condition and metric.
@@ -391,11 +482,14 @@ impl Results {
             let grades = names[1..].iter().zip(&row.effects);
             json!({
                 "statistic": row.statistic.to_string(),
-                "values": Value::from_iter(values.map(|(name, v)| (*name, value(v)))),
-                "grades": Value::from_iter(grades.map(|(name, e)| (*name, e.grade.name()))),
+                "values": values.map(|(name, v)| (*name, value(v))).collect::<Value>(),
+                "grades": grades.map(|(name, e)| (*name, e.grade.name())).collect::<Value>(),
             })
         };
-        let condition = |c: &ConditionResults| json!({"name": c.name, "runs": c.runs, "metrics": Value::from_iter(c.rows.iter().map(row))});
+        let condition = |c: &ConditionResults| {
+            let rows: Value = c.rows.iter().map(row).collect();
+            json!({"name": c.name, "runs": c.runs, "metrics": rows})
+        };
         self.conditions.iter().map(condition).collect()
     }
 }
@@ -412,20 +506,6 @@ impl Grade {
             Self::Excessive => "excessive",
         }
     }
-}
-
-/// Returns whether effects pass the guard. See [`Results::verdict`].
-pub fn verdict(effects: impl IntoIterator<Item = Effect>) -> Tone {
-    let mut tone = Tone::Good;
-    for effect in effects {
-        match effect.grade {
-            Grade::Excessive => return Tone::Bad,
-            Grade::Unclear => tone = Tone::Plain,
-            Grade::Worse if effect.change.statistic.metric.is_problem() => tone = Tone::Plain,
-            _ => {}
-        }
-    }
-    tone
 }
 
 /// Renders a table of [`Results::table`] for a terminal, with each condition on a line of its own.

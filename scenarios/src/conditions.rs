@@ -9,7 +9,11 @@ use wavetank_protocol::{
     formulas::{push_pull_scale, suspicion_limits},
     time::{MILLISECOND, Nanos, SECOND},
 };
-use wavetank_sim_core::{Slot, metrics::Topic, plan::Cluster};
+use wavetank_sim_core::{
+    Slot,
+    metrics::Topic,
+    plan::{Cluster, Group},
+};
 
 use crate::{CheckedScenario, write_duration};
 use Needs::{
@@ -76,8 +80,7 @@ const TEMPLATES: &[Template] = &[
         topics: &[],
         end: "45s",
         events: &[
-            (NoServers, "at: {from: 40s, to: 45s}, crash: {nodes: {pick: 1}}"),
-            (Clients, "at: {from: 40s, to: 45s}, crash: {nodes: {nodes: clients, pick: 1}}"),
+            (Any, "at: {from: 40s, to: 45s}, crash: {nodes: {<victim>}}"),
             (
                 Services,
                 "at: {from: 5s, to: 15s}, fail-service: {service: <name>, nodes: {pick: 1}}",
@@ -116,13 +119,13 @@ const TEMPLATES: &[Template] = &[
         needs: Any,
         is_cheap: false,
         topics: &[Topic::FalsePositives, Topic::DownClients, Topic::LostLocks],
-        end: "<6.5 detection>",
+        end: "<6.5 stall>",
         events: &[
-            (Any, "at: <0.5 detection>, for: <0.4 detection>, pause: {nodes: {<victim>}}"),
-            (Any, "at: <1.5 detection>, for: <0.7 detection>, pause: {nodes: {<victim>}}"),
-            (Any, "at: <3 detection>, for: <0.9 detection>, pause: {nodes: {<victim>}}"),
-            (Any, "at: <4.5 detection>, for: <1.5 detection>, pause: {nodes: {<victim>}}"),
-            (Servers, "at: <0.1 detection>, for: 3s, pause: {nodes: leader}"),
+            (Any, "at: <0.5 stall>, for: <0.4 stall>, pause: {nodes: {<victim>}}"),
+            (Any, "at: <1.5 stall>, for: <0.7 stall>, pause: {nodes: {<victim>}}"),
+            (Any, "at: <3 stall>, for: <0.9 stall>, pause: {nodes: {<victim>}}"),
+            (Any, "at: <4.5 stall>, for: <1.5 stall>, pause: {nodes: {<victim>}}"),
+            (Servers, "at: <0.1 stall>, for: 3s, pause: {nodes: leader}"),
         ],
     },
     Template {
@@ -159,7 +162,20 @@ const TEMPLATES: &[Template] = &[
         is_cheap: false,
         topics: &[Topic::Recovery, Topic::PartitionDeaths, Topic::PostPartition],
         end: "90s",
-        events: &[(Any, "at: 15s, for: 20s, partition: {nodes: {pick: <third>}}")],
+        events: &[(Any, "at: 15s, for: 20s, partition: {nodes: {<zone>pick: <third>}}")],
+    },
+    Template {
+        name: "isolation",
+        label: "One node isolated for 2m",
+        phrase: "with an isolated node",
+        needs: Any,
+        is_cheap: false,
+        topics: &[],
+        end: "160s",
+        events: &[
+            (Any, "at: 40s, for: 2m, partition: {nodes: {<victim>}}"),
+            (Locks, "at: 40s, for: 2m, partition: holder"),
+        ],
     },
     Template {
         name: "restart",
@@ -215,6 +231,8 @@ const TEMPLATES: &[Template] = &[
 
 /// The most nodes that a burst or a partition involves, which bounds the cost of a run.
 const MAX_AFFECTED: u32 = 50;
+/// The longest time for which a run continues after its faults.
+const MAX_RECOVERY: Nanos = 600 * SECOND;
 /// The most nodes that are restarted, apart from servers.
 const MAX_RESTARTED: u32 = 5;
 
@@ -258,13 +276,21 @@ pub fn names() -> impl Iterator<Item = &'static str> {
 /// and last long enough for the slowest of them to recover.
 pub fn standard(current: &CheckedScenario, others: &[CheckedScenario]) -> Vec<Condition> {
     let all = || others.iter().chain([current]).map(|checked| &checked.plan.cluster);
+    let zone = current.plan.cluster.groups.iter().find_map(zone_of).and_then(|name| {
+        let size = |cluster: &Cluster| {
+            let size = count(cluster, |slot| zone_of(cluster.locate(slot).0) == Some(name));
+            if size < running(cluster) { size } else { 0 }
+        };
+        Some((name, all().map(size).min().filter(|size| *size > 0)?))
+    });
     let scale = Scale {
+        zone,
         cluster: &current.plan.cluster,
         nodes: all().map(running).min().unwrap_or(1),
         clients: all().map(|c| running(c).saturating_sub(servers(c))).min().unwrap_or(0),
         members: all().map(members).min().unwrap_or(1),
     };
-    let recovery = all().map(recovery).max().unwrap_or(0);
+    let recovery = all().map(recovery).max().unwrap_or(0).min(MAX_RECOVERY);
     let applies = |needs| all().all(|cluster| has(cluster, needs));
     let condition = |template: &Template| {
         let messages = || MESSAGES.iter().filter(|row| applies(row.0)).map(|row| row.1);
@@ -275,8 +301,13 @@ pub fn standard(current: &CheckedScenario, others: &[CheckedScenario]) -> Vec<Co
         let mut events = send("at: {from: 2s, to: 4s}, every: 2s, times: 16", "1");
         for &(needs, event) in WORKLOAD.iter().chain(template.events).filter(|row| applies(row.0)) {
             events.extend(match needs {
-                _ if event == BURST => send("at: 10s, every: 1s, times: <bursts>", "<burst>"),
-                Services => services(scale.cluster).map(|s| event.replace("<name>", &s)).collect(),
+                _ if event == BURST => {
+                    send("at: 10s, every: {mean: 2s}, times: <bursts>", "<burst>")
+                }
+                Services => services(scale.cluster)
+                    .filter(|name| all().all(|c| services(c).any(|s| s == *name)))
+                    .map(|name| event.replace("<name>", &name))
+                    .collect(),
                 _ => vec![event.to_owned()],
             });
         }
@@ -291,10 +322,10 @@ pub fn standard(current: &CheckedScenario, others: &[CheckedScenario]) -> Vec<Co
             ("thresholds", "{}".to_owned()),
             ("cluster.start", "converged".to_owned()),
         ];
-        let settings = current.settings();
-        let is_set = |key: &&str| settings.iter().any(|(path, _)| path.starts_with(key));
-        let unwanted = ["cluster.join", "most_queued"].into_iter().filter(is_set);
-        overrides.extend(unwanted.map(|key| (key, "null".to_owned())));
+        // Only a key that exists can be removed.
+        for key in ["cluster.join", "most_queued"] {
+            overrides.extend([(key, "1".to_owned()), (key, "null".to_owned())]);
+        }
         let overrides = overrides.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
         let Template { name, label, phrase, is_cheap, topics, .. } = *template;
         Condition { name, label, phrase, is_cheap, topics, overrides }
@@ -311,6 +342,8 @@ struct Scale<'a> {
     clients: u32,
     /// The number of those that gossip, which Nomad's clients do not.
     members: u32,
+    /// The name and the size of the first zone, if there are several.
+    zone: Option<(&'a str, u32)>,
 }
 
 impl Scale<'_> {
@@ -326,7 +359,13 @@ impl Scale<'_> {
         let (cluster, is_nomad) = (self.cluster, self.cluster.members.is_some());
         if let Some((factor, name)) = placeholder.split_once(' ') {
             let time = match name {
-                "detection" => detection(cluster),
+                // Nomad's clients send heartbeats instead of gossiping.
+                "stall" => match &cluster.servers {
+                    Some(all) if is_nomad && self.clients > 0 => {
+                        all.config.min_heartbeat_ttl + all.config.heartbeat_grace
+                    }
+                    _ => detection(cluster),
+                },
                 // The time for which nodes gossip an update, but too short for a suspicion to expire.
                 "gossip" => slowest(cluster, |c| 5 * c.gossip_interval)
                     .min(detection(cluster) / 3)
@@ -349,7 +388,12 @@ impl Scale<'_> {
             }
             "restarted" => self.clients.min(MAX_RESTARTED),
             "few" => (self.nodes / 20).min(MAX_AFFECTED),
-            "third" => (self.nodes / 3).min(MAX_AFFECTED),
+            "zone" => {
+                return self
+                    .zone
+                    .map_or_else(String::new, |(name, _)| format!("zone: \"{name}\", "));
+            }
+            "third" => self.zone.map_or(self.nodes / 3, |(_, size)| size).min(MAX_AFFECTED),
             "burst" => burst,
             "bursts" => (MAX_AFFECTED / burst.max(1)).min(10),
             _ => unreachable!("unknown placeholder `{placeholder}`"),
@@ -378,6 +422,10 @@ fn has(cluster: &Cluster, needs: Needs) -> bool {
 fn count(cluster: &Cluster, test: impl Fn(Slot) -> bool) -> u32 {
     let slots = cluster.each_slot().filter(|(_, group, _)| !group.stopped && group.real.is_none());
     slots.filter(|(slot, ..)| test(*slot)).count() as u32
+}
+
+fn zone_of(group: &Group) -> Option<&str> {
+    group.labels.iter().find(|(key, _)| key == "zone").map(|(_, zone)| zone.as_str())
 }
 
 fn running(cluster: &Cluster) -> u32 {

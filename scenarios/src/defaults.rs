@@ -33,7 +33,7 @@ duration: {end}m
     )
 }
 
-/// Returns the default scenario of `wavetank serve` as YAML: an hour without faults.
+/// Returns a scenario as YAML in which nothing happens for an hour.
 pub fn idle_text(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
     let (sections, _) = sections(preset, nodes, loss, latency);
     format!("version: 1\nname: default\ndescription: An idle cluster\nduration: 1h\n{sections}")
@@ -60,7 +60,7 @@ fn workload(preset: &str, quiet: u64) -> String {
     }
 }
 
-/// A cluster without a scenario file, for tuning, plotting and fuzzing.
+/// A cluster without a scenario file, for plotting.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload<'a> {
     /// The preset's name.
@@ -82,12 +82,6 @@ impl Workload<'_> {
         let (text, at) = self.messages();
         let repair = self.config.push_pull_interval * push_pull_scale(self.nodes) / 1_000_000;
         text + &format!("seeds: 20\nduration: {}ms\n", at + repair.max(30_000))
-    }
-
-    /// Returns a one-minute scenario without a timeline as YAML.
-    pub fn idle_text(&self) -> String {
-        let (sections, _) = sections(self.preset, self.nodes, self.loss, self.latency);
-        format!("version: 1\nname: cluster\nduration: 1m\n{sections}")
     }
 
     /// Returns the start of a scenario whose timeline sends updates and the product's own messages,

@@ -13,12 +13,17 @@ use wavetank_reports::{
     scorecard::{self, LARGE},
 };
 use wavetank_scenarios::CheckedScenario;
-use wavetank_sim_core::{metrics::Metric, threshold::Threshold};
+use wavetank_sim_core::{
+    metrics::{self, Metric},
+    outcome::MetricKind,
+    threshold::{Aggregate, Threshold},
+};
 
-pub use wavetank_reports::conditions::{Effect, Finding, Grade, Guard, Results};
+pub use wavetank_reports::conditions::{Effect, Finding, Grade, Guard, Results, Status};
 pub use wavetank_scenarios::conditions::{Condition, names};
 
 use crate::{
+    compare::{preset_settings, settings},
     run::Options,
     scenario::{Error, Scenario, scenario_info},
     study::{Job, Store, run_all_or_abort},
@@ -36,6 +41,12 @@ const MAX_SEEDS: usize = 32;
 const WORK: u64 = 6_000_000;
 /// How many times as many seeds a condition may get while a regression is unclear.
 const MAX_EXTENSION: usize = 4;
+/// Settings are poor if they are this many times worse than the guard would allow after the defaults.
+/// The margin keeps an option that has just passed the guard from being repaired.
+const POOR_MARGIN: f64 = 1.25;
+/// The metrics that a comparison always shows in its first condition.
+const ALWAYS_SHOWN: [&Metric; 3] =
+    [&metrics::DETECTION_ALL, &metrics::DISSEMINATION_T100, &metrics::BANDWIDTH_NODE];
 /// A search run is aborted once its effects exceed this multiple of the busiest run with the current
 /// settings.
 const MAX_EFFECTS_FACTOR: u64 = 10;
@@ -91,8 +102,20 @@ pub struct CompareRequest {
     pub max_regression: f64,
 }
 
-/// Compares two scenarios under each condition. Returns the results and each condition's two reports,
-/// or `None` after an interrupt. `progress` receives each condition as it starts.
+/// The result of [`compare`].
+#[derive(Clone, Debug)]
+pub struct Compared {
+    /// The effects of B.
+    pub results: Results,
+    /// The reports of A and B in each condition.
+    pub reports: Vec<[Report; 2]>,
+}
+
+/// Compares two scenarios under each condition. Returns `None` after an interrupt. `progress` receives
+/// the index of each condition as it starts.
+///
+/// If B changes settings that are far worse in A than their defaults, it may cost what those defaults
+/// cost. That never excuses a problem.
 ///
 /// # Errors
 ///
@@ -101,28 +124,55 @@ pub fn compare(
     request: &CompareRequest,
     options: Options<'_>,
     progress: &dyn Fn(usize),
-) -> Result<Option<(Results, Vec<[Report; 2]>)>, Error> {
-    let wanted = request.statistics.iter().map(|statistic| statistic.metric);
-    let wanted = wanted.chain(request.checks.iter().copied());
-    let seeds = [request.first_seed; 2];
-    let mut matrix = Matrix::new(request.conditions.clone(), wanted, seeds, options, None);
+) -> Result<Option<Compared>, Error> {
+    let always = ALWAYS_SHOWN.map(Statistic::default_for);
+    let always = always.into_iter().filter(|statistic| !request.statistics.contains(statistic));
+    let first: Vec<Statistic> = request.statistics.iter().copied().chain(always).collect();
+    let wanted = first.iter().map(|statistic| statistic.metric).chain(request.checks.clone());
+    let mut matrix =
+        Matrix::new(request.conditions.clone(), wanted, [request.first_seed; 2], options, None);
     matrix.fixed_seeds = request.seeds;
     let [_, other] = request.sides.clone().map(|side| matrix.add(side));
     let guard = Guard { limit: request.max_regression, exempt: &[] };
-    let rule = Rule { guard, wanted: &request.statistics, defaults: None };
-    let (mut results, mut reports) = (Results::default(), Vec::new());
-    for condition in 0..request.conditions.len() {
-        progress(condition);
-        if Halt::allow_stop(matrix.settle(other, condition, rule))?.is_none() {
-            return Ok(None);
+    let grade_all = |matrix: &mut Matrix<'_>, excuse| {
+        let mut compared = Compared { results: Results::default(), reports: Vec::new() };
+        for condition in 0..request.conditions.len() {
+            progress(condition);
+            let wanted = if condition == 0 { &first } else { &request.statistics };
+            let rule = Rule { guard, wanted, excuse };
+            matrix.settle(other, condition, rule)?;
+            let found = matrix.results(condition, &[(other, rule)], wanted)?;
+            let report = |side| (*matrix.report(side, condition, Seeds::Fresh, found.runs)).clone();
+            compared.reports.push([CURRENT, other].map(report));
+            compared.results.conditions.push(found);
         }
-        let found = Halt::allow_stop(matrix.results(condition, &[(other, rule)], rule.wanted))?;
-        let Some(found) = found else { return Ok(None) };
-        let report = |side| (*matrix.report(side, condition, Seeds::Fresh, found.runs)).clone();
-        reports.push([CURRENT, other].map(report));
-        results.conditions.push(found);
-    }
-    Ok(Some((results, reports)))
+        Ok(compared)
+    };
+    let restored = restored(&request.sides)?;
+    let compared = grade_all(&mut matrix, None).and_then(|compared| {
+        let fails = compared.results.status(0) == Status::Failed;
+        let Some(defaults) = restored.filter(|_| fails).map(|it| matrix.add(it)) else {
+            return Ok(compared);
+        };
+        if !matrix.is_poor(CURRENT, defaults, guard.limit)? {
+            return Ok(compared);
+        }
+        grade_all(&mut matrix, Some(Excuse { defaults, covers_problems: false }))
+    });
+    Halt::allow_stop(compared)
+}
+
+/// Returns A with the default of each gossip setting that B changes, unless that is the same as A.
+fn restored([a, b]: &[Scenario; 2]) -> Result<Option<Scenario>, Error> {
+    let (of_a, of_b) = (a.check()?, b.check()?);
+    let changed = settings(&of_a, &of_b);
+    let mut defaults = preset_settings(Some(of_a.preset.name.to_owned()));
+    defaults.retain(|(key, default)| {
+        let differs = changed.iter().any(|s| s.key == *key && s.a.as_ref() != Some(default));
+        differs && key.starts_with("cluster.config.")
+    });
+    let restored = a.clone().with_settings(&defaults);
+    Ok((!defaults.is_empty() && restored.check().is_ok()).then_some(restored))
 }
 
 /// The two sets of seeds.
@@ -130,7 +180,7 @@ pub fn compare(
 pub(crate) enum Seeds {
     /// The seeds on which a search compares candidates.
     Search,
-    /// The seeds on which all results rest.
+    /// The seeds for the reported results.
     Fresh,
 }
 
@@ -159,8 +209,17 @@ pub(crate) struct Rule<'a> {
     pub guard: Guard<'a>,
     /// The metrics to compare in addition to the scorecard.
     pub wanted: &'a [Statistic],
-    /// The variant with the product's defaults, if doing no worse than it excuses a regression.
-    pub defaults: Option<usize>,
+    /// The exception for a variant that repairs poor settings.
+    pub excuse: Option<Excuse>,
+}
+
+/// Accepts a regression that leaves a metric about as good as with the product's defaults.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Excuse {
+    /// The variant with the defaults.
+    pub defaults: usize,
+    /// Whether this applies to problems in the standard conditions. It never does in the user's scenario.
+    pub covers_problems: bool,
 }
 
 /// One variant under one condition.
@@ -184,8 +243,8 @@ struct Variant {
 /// Variants by conditions. No variant runs twice with the same condition and seed.
 pub(crate) struct Matrix<'a> {
     pub conditions: Vec<Condition>,
-    /// The thresholds, and the condition whose reports have them.
-    pub thresholds: (Vec<Threshold>, usize),
+    /// The thresholds of each condition.
+    pub thresholds: Vec<Vec<Threshold>>,
     /// The number of runs so far, including stored ones, indexed by [`Seeds`].
     pub run_counts: [usize; 2],
     /// The number of fresh seeds in every condition, or `None` to choose them by their cost.
@@ -214,8 +273,8 @@ impl<'a> Matrix<'a> {
             metric.whole().into_iter().flatten().map(|part| part.name).chain([metric.name])
         };
         Self {
+            thresholds: vec![Vec::new(); conditions.len()],
             conditions,
-            thresholds: (Vec::new(), 0),
             run_counts: [0; 2],
             fixed_seeds: None,
             variants: Vec::new(),
@@ -234,10 +293,15 @@ impl<'a> Matrix<'a> {
         self.variants.len() - 1
     }
 
-    /// Makes the reports of one condition evaluate thresholds.
-    pub fn set_thresholds(&mut self, thresholds: Vec<Threshold>, condition: usize) {
-        self.thresholds = (thresholds, condition);
+    /// Makes the reports of a condition evaluate a threshold.
+    pub fn add_threshold(&mut self, threshold: Threshold, condition: usize) {
+        self.thresholds[condition].push(threshold);
         self.reports.clear();
+    }
+
+    /// Returns the conditions that have thresholds.
+    pub fn limited_conditions(&self) -> Vec<usize> {
+        (0..self.conditions.len()).filter(|&c| !self.thresholds[c].is_empty()).collect()
     }
 
     /// Runs each variant until it has `count` runs in each condition, unless it is aborted.
@@ -303,7 +367,33 @@ impl<'a> Matrix<'a> {
         self.run(&[CURRENT], &[condition], Seeds::Fresh, MIN_SEEDS)?;
         let runs = &self.runs(CURRENT, condition, Seeds::Fresh)[..MIN_SEEDS];
         let effects = runs.iter().map(|run| run.effects).sum::<u64>() / MIN_SEEDS as u64;
-        Ok(((WORK / effects.max(1)) as usize).clamp(MIN_SEEDS, MAX_SEEDS).next_multiple_of(2))
+        let count =
+            ((WORK / effects.max(1)) as usize).clamp(MIN_SEEDS, MAX_SEEDS).next_multiple_of(2);
+        let own = self.variants[CURRENT].cells[condition].checked.as_ref();
+        let own = own.filter(|_| self.conditions[condition] == Condition::SCENARIO);
+        Ok(count.max(own.map_or(0, |checked| checked.plan.seeds as usize)))
+    }
+
+    /// Returns whether a variant is far worse than the one with the defaults: in a problem, in a median
+    /// time, or in a tail without stress.
+    pub fn is_poor(&mut self, variant: usize, defaults: usize, limit: f64) -> Result<bool, Halt> {
+        let guard = Guard { limit: POOR_MARGIN * limit, exempt: &[] };
+        for condition in 0..self.conditions.len() {
+            let count = self.first_count(condition)?;
+            self.run(&[defaults, variant], &[condition], Seeds::Fresh, count)?;
+            let [a, b] =
+                [defaults, variant].map(|v| self.report(v, condition, Seeds::Fresh, count));
+            let is_calm = self.conditions[condition].name == "normal";
+            let mut statistics = guard::statistics(&[&a, &b], &[]);
+            statistics.retain(|Statistic { metric, aggregate }| {
+                let is_time = metric.kind == MetricKind::Trend && *metric != &metrics::CONVERGENCE;
+                metric.is_problem() || is_time && (is_calm || *aggregate == Aggregate::Median)
+            });
+            if Effect::all(&statistics, [&a, &b], guard).iter().any(|effect| effect.is_decisive) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Grades a variant in a condition, on as many seeds as before or else on the first ones.
@@ -320,7 +410,7 @@ impl<'a> Matrix<'a> {
         Ok(results.rows.iter().map(|row| row.effects[0]).collect())
     }
 
-    /// Grades a variant in a condition, and doubles the seeds while a regression is unclear.
+    /// Grades a variant in a condition, and doubles the seeds until no large regression is in doubt.
     pub fn settle(
         &mut self,
         variant: usize,
@@ -333,9 +423,10 @@ impl<'a> Matrix<'a> {
             self.fixed_seeds.unwrap_or(first * if first > MIN_SEEDS { MAX_EXTENSION } else { 2 });
         loop {
             let effects = self.grade(variant, condition, rule)?;
-            let worst = effects.iter().map(|effect| effect.grade).max();
+            let is_open = effects.iter().any(|effect| effect.grade >= Grade::Unclear)
+                && !effects.iter().any(|effect| effect.is_decisive);
             let graded = &mut self.variants[variant].cells[condition].graded;
-            if worst != Some(Grade::Unclear) || *graded >= most {
+            if !is_open || *graded >= most {
                 return Ok(effects);
             }
             *graded *= 2;
@@ -383,8 +474,10 @@ impl<'a> Matrix<'a> {
         for ((_, rule), report) in variants.iter().zip(&reports[1..]) {
             let effects = Effect::all(&statistics, [reports[0], report], rule.guard);
             for (row, mut effect) in rows.iter_mut().zip(effects) {
-                if let Some(defaults) = rule.defaults
-                    && self.can_be_excused(&effect, condition)
+                let is_own = self.conditions[condition] == Condition::SCENARIO;
+                if let Some(Excuse { defaults, covers_problems }) = rule.excuse
+                    && effect.grade >= Grade::Unclear
+                    && (covers_problems && !is_own || !row.statistic.metric.is_problem())
                 {
                     self.run(&[defaults], &[condition], seeds, count)?;
                     let defaults = self.report(defaults, condition, seeds, count);
@@ -393,6 +486,7 @@ impl<'a> Matrix<'a> {
                     if beyond.grade < Grade::Unclear {
                         let is_clear = effect.grade == Grade::Excessive;
                         effect.grade = if is_clear { Grade::Excused } else { Grade::Same };
+                        effect.is_decisive = false;
                     }
                 }
                 row.effects.push(effect);
@@ -400,13 +494,6 @@ impl<'a> Matrix<'a> {
         }
         let Condition { name, label, phrase, .. } = self.conditions[condition];
         Ok(ConditionResults { name, label, phrase, runs: count, rows })
-    }
-
-    /// Returns whether an effect fails the guard, and the product's defaults could excuse it. They
-    /// never excuse a problem in the user's own scenario.
-    fn can_be_excused(&self, effect: &Effect, condition: usize) -> bool {
-        let is_own = self.conditions[condition] == Condition::SCENARIO;
-        effect.grade >= Grade::Unclear && !(is_own && effect.change.statistic.metric.is_problem())
     }
 
     /// Returns the report of a variant's first `count` runs in a condition, which must have run.
@@ -420,7 +507,7 @@ impl<'a> Matrix<'a> {
         let Cell { checked, runs, .. } = &self.variants[variant].cells[condition];
         let runs = &runs[seeds as usize];
         let runs = &runs[..count.min(runs.len())];
-        let thresholds = if condition == self.thresholds.1 { &self.thresholds.0[..] } else { &[] };
+        let thresholds = &self.thresholds[condition];
         let info = || checked.as_ref().map(scenario_info).unwrap_or_default();
         let build = || Rc::new(Report::from_runs(info(), runs.to_vec(), thresholds));
         Rc::clone(self.reports.entry((variant, condition, seeds, runs.len())).or_insert_with(build))

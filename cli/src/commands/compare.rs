@@ -52,7 +52,7 @@ Exit codes:
   1    Runtime error
   2    Usage error or invalid scenario
   99   B fails --max-regression or --fail-if-worse
-  130  Interrupted (finished pairs of runs are still compared)")]
+  130  Interrupted (in a scenario, finished pairs of runs are still compared)")]
 pub struct Args {
     /// Baseline
     #[arg(value_name = "A", required_unless_present_any = ["preset", "config"])]
@@ -94,13 +94,14 @@ pub struct Args {
     product_choice: ProductChoice,
     #[command(flatten)]
     conditions: ConditionOptions,
-    /// Exit with code 99 if any scorecard metric gets worse by more than this factor, such as 2
+    /// Exit with code 99 if any scorecard metric gets worse by more than this factor, such as 2, or a new problem is common
     #[arg(long, value_name = "FACTOR", value_parser = conditions::factor)]
     max_regression: Option<f64>,
     /// Metric to compare in addition to the scorecard, such as detection.all:p99 (repeatable)
     #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Statistic::parse)]
     statistics: Vec<Statistic>,
-    /// Ignore differences smaller than this percentage of A
+    /// Ignore differences smaller than this percentage of A (under the standard conditions, only in
+    /// --fail-if-worse)
     #[arg(long, value_name = "PERCENT", default_value = "0%", value_parser = compare::margin)]
     margin: f64,
     /// Exit with code 99 if B is worse on this metric, optionally by more than a margin

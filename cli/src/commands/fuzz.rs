@@ -6,7 +6,7 @@ use std::{
 };
 
 use wavetank::{
-    Options, Plan, Scenario,
+    Options, Plan,
     fuzz::{self, Check, Counterexample, FuzzProgress, FuzzRequest, FuzzResult},
     output_folder::{contains, write_atomically},
     reports::{
@@ -101,9 +101,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let text = "`fuzz` runs each case with its own seed; use --cases N instead of --seeds";
         return Err(Failure::Usage(text.to_owned()));
     }
-    let (base, _) = args.source.workload_or(args.scenario.as_deref(), screen, |workload| {
-        Scenario::raw("cluster", &workload.idle_text())
-    })?;
+    let (base, _) = args.source.idle_or(args.scenario.as_deref(), screen)?;
     let checked = base.check()?;
     // The random faults may produce the samples that the scenario's own timeline lacks.
     let mut warnings = checked.warnings.clone();

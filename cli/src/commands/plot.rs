@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use wavetank::{
-    Scenario,
     output_folder::{PNG_SCALE, contains, write_atomically},
     reports::{
         Report,
@@ -208,9 +207,7 @@ fn read(args: &Args, folder: &Path, screen: &Screen) -> Result<Drawing, Failure>
 
 /// Runs every combination of the varied values. Returns `None` after an interrupt.
 fn simulate(args: &Args, screen: &Screen) -> Result<Option<Drawing>, Failure> {
-    let (mut base, _) = args.source.workload_or(args.scenario.as_deref(), screen, |workload| {
-        Scenario::raw("updates", &workload.dissemination_text())
-    })?;
+    let mut base = args.source.updates_or(args.scenario.as_deref(), screen)?;
     let has_seeds = args.source.changes.seed.is_some() || args.source.changes.seeds.is_some();
     if !has_seeds && base.check().is_ok_and(|checked| checked.plan.seeds < DEFAULT_SEEDS) {
         base = base.set("seeds", DEFAULT_SEEDS);

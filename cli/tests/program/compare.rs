@@ -134,7 +134,9 @@ fn two_configurations_are_compared_under_the_standard_conditions() {
     let done = shell.run(&format!("{compare} --out two"));
     assert_eq!(done.code, 0, "{}", done.err);
     crate::assert_fits(&done.out);
-    for text in ["Burst of updates (8 runs)", "Peak packet rate", "✗ B has ", "normal, burst"] {
+    for text in
+        ["Burst of updates (8 runs)", "Peak packet rate", "✗ B is much worse", "normal, burst"]
+    {
         assert!(done.out.contains(text), "{text}: {}", done.out);
     }
     assert!(shell.read("two/compare.md").contains("| Peak packet rate |"));

@@ -7,7 +7,7 @@ use wavetank::{
     reports::{
         Report, ScenarioInfo, answers,
         compare::Condition,
-        conditions::{self, Effect, Grade, Guard},
+        conditions::{self, Effect, Grade, Guard, Status},
         report::RunWithCurves,
         scorecard,
         study::{Study, StudyPoint},
@@ -198,7 +198,7 @@ fn the_guard_grades_a_problem_by_its_size_and_its_certainty() {
     ] {
         let guard = Guard { limit: 2.0, exempt: &[] };
         let effects = Effect::all(&conditions::statistics(&[a, &b], &[]), [a, &b], guard);
-        assert_eq!((effects[0].grade, conditions::verdict(effects)), (wanted, tone));
+        assert_eq!((effects[0].grade, Status::of(effects).tone()), (wanted, tone));
     }
 }
 

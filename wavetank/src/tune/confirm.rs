@@ -1,21 +1,18 @@
 //! Turns the results of the search into options, on seeds that the search never used.
 //!
 //! The best of many trials owes part of its result to chance, and has seen only the cheap conditions.
-//! So each finalist must pass the guard in all conditions, or else milder forms of it are tried. It is
+//! So each finalist must pass the guard in all conditions, or else smaller versions of it are tried. It is
 //! then rerun in growing batches until every threshold is settled or the budget is spent.
 
-use wavetank_reports::{
-    Statistic, conditions::verdict, report::Run, stats::poisson, terminal::Tone,
-};
+use wavetank_reports::{Statistic, report::Run, stats::poisson};
 use wavetank_sim_core::threshold::{Aggregate, Percent, Threshold};
 
 use super::{
     Goal, MAX_PROOF_RUNS, MIN_GAIN, Status, ThresholdResult, TuneRequest,
-    evaluation::forbids_events,
     search::{CHANGE_COST, INFEASIBLE, Search},
 };
 use crate::{
-    conditions::{CURRENT, Effect, Grade, Guard, Halt, Rule, Seeds},
+    conditions::{CURRENT, Effect, Excuse, Grade, Guard, Halt, Rule, Seeds},
     scenario::Error,
 };
 
@@ -27,9 +24,7 @@ const MAX_FINALISTS: usize = 5;
 /// that passes.
 const LARGE_GAIN: f64 = 0.7;
 /// They are not shown if a median is this many times worse than the guard allows.
-const USELESS: f64 = 2.0;
-/// A repair that cuts its goal to this fraction is the only option.
-const URGENT_GAIN: f64 = 0.25;
+const MAX_SHOWN_EXCESS: f64 = 2.0;
 /// A threshold gets up to this multiple of the first fresh seeds before its estimate of the runs
 /// needed is trusted.
 const EARLY_FACTOR: usize = 8;
@@ -48,19 +43,15 @@ pub(super) struct Rules {
     pub goals: Vec<Goal>,
     /// The largest factor by which a metric may get worse.
     pub limit: f64,
-    /// For each condition, the goals that are measured in it, and the metrics that a threshold limits
-    /// instead of the guard.
-    by_condition: Vec<[Vec<Statistic>; 2]>,
+    /// For each condition, the goals that are measured in it.
+    wanted: Vec<Vec<Statistic>>,
+    /// For each condition, the metrics that a threshold limits instead of the guard.
+    exempt: Vec<Vec<Statistic>>,
 }
 
 impl Rules {
-    /// Creates the rules for a number of conditions, given the thresholds and their condition.
-    pub fn new(
-        goals: Vec<Goal>,
-        limit: f64,
-        conditions: usize,
-        limits: &(Vec<Threshold>, usize),
-    ) -> Self {
+    /// Creates the rules, given the thresholds of each condition.
+    pub fn new(goals: Vec<Goal>, limit: f64, thresholds: &[Vec<Threshold>]) -> Self {
         use Aggregate::{Count, Max, Mean, Median, Percentile, Rate, Share};
         // A limit on the median says nothing about the tail, so the tail stays guarded.
         let rank = |aggregate| match aggregate {
@@ -74,48 +65,77 @@ impl Rules {
             let all = all.filter(|aggregate| rank(*aggregate) <= rank(limit.aggregate));
             all.map(|aggregate| Statistic::new(limit.metric, aggregate)).collect::<Vec<_>>()
         };
-        let of_condition = |condition: usize| {
-            let own = goals.iter().filter(|goal| goal.condition == condition);
-            let limited = limits.0.iter().filter(|_| condition == limits.1).flat_map(covered);
-            [own.map(|goal| goal.statistic).collect(), limited.collect()]
-        };
-        Self { by_condition: (0..conditions).map(of_condition).collect(), goals, limit }
+        let own = |condition| goals.iter().filter(move |goal| goal.condition == condition);
+        let wanted = (0..thresholds.len()).map(|c| own(c).map(|g| g.statistic).collect()).collect();
+        let exempt = thresholds.iter().map(|own| own.iter().flat_map(covered).collect()).collect();
+        Self { goals, limit, wanted, exempt }
     }
 
-    /// Returns the rule of a condition. `defaults` is the trial that can excuse a regression.
-    pub fn of(&self, condition: usize, defaults: Option<usize>) -> Rule<'_> {
-        let [wanted, exempt] = &self.by_condition[condition];
-        Rule { guard: Guard { limit: self.limit, exempt }, wanted, defaults }
+    /// Returns the rule of a condition.
+    pub fn of(&self, condition: usize, excuse: Option<Excuse>) -> Rule<'_> {
+        let guard = Guard { limit: self.limit, exempt: &self.exempt[condition] };
+        Rule { guard, wanted: &self.wanted[condition], excuse }
     }
 }
 
 /// What the search for one goal found.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Found {
     /// The best trial that passes the thresholds and the guard.
     pub option: Option<usize>,
     /// A much better trial that fails the guard.
     pub risky: Option<usize>,
-    /// The trial that can excuse the regressions of both.
-    pub defaults: Option<usize>,
 }
 
 impl Search<'_> {
+    /// Returns the trial that restores the default of each poor setting, if there are any and it passes.
+    /// If the user has named goals, it must also improve one or be needed for a threshold.
+    ///
+    /// A repair goes no further than the defaults, whose rare failures are known from practice.
+    pub fn repair(&mut self) -> Result<Option<(usize, Excuse)>, Halt> {
+        let (current, usual) = (self.trials.all[CURRENT].positions.clone(), self.trials.defaults());
+        let defaults = self.trials.near(usual.clone());
+        let Some(defaults) = defaults.filter(|_| self.rules.limit.is_finite()) else {
+            return Ok(None);
+        };
+        let mut positions = current.clone();
+        for knob in (0..current.len()).filter(|&knob| current[knob] != usual[knob]) {
+            self.announce_step("comparing the current settings with the defaults", 0.0);
+            let mut alone = usual.clone();
+            alone[knob] = current[knob];
+            if let Some(alone) = self.trials.near(alone)
+                && self.trials.matrix.is_poor(alone, defaults, self.rules.limit)?
+            {
+                positions[knob] = usual[knob];
+            }
+        }
+        let Some(repair) = self.trials.near(positions).filter(|trial| *trial != CURRENT) else {
+            return Ok(None);
+        };
+        // Two unusual settings can compensate for each other.
+        if !self.trials.matrix.is_poor(CURRENT, repair, self.rules.limit)? {
+            return Ok(None);
+        }
+        let mut is_wanted =
+            self.trials.request.goals.is_empty() || self.confirm(CURRENT)? == Status::Failed;
+        for stage in 0..self.rules.goals.len() {
+            self.begin(stage);
+            is_wanted = is_wanted || self.fresh_gain(repair)? <= 1.0 - MIN_GAIN;
+        }
+        let excuse = Excuse { defaults, covers_problems: true };
+        let passes = is_wanted
+            && self.guard(repair, Some(excuse))? != Status::Failed
+            && self.confirm(repair)? != Status::Failed;
+        Ok(passes.then_some((repair, excuse)))
+    }
+
     /// Searches for the best option for a goal, which is confirmed if possible. There is no option if
     /// nothing passes or the current settings are good enough.
     pub fn optimize(&mut self, stage: usize) -> Result<Found, Halt> {
-        self.begin(stage)?;
+        self.begin(stage);
         let needs_change = self.confirm(CURRENT)? == Status::Failed;
-        if needs_change && self.passes(CURRENT, self.seeds) {
+        if needs_change && self.failure_in_search(CURRENT).is_none() {
             self.tighten(CURRENT);
-        }
-        // A repair goes no further than the defaults, whose rare failures are known from practice.
-        if let Some(defaults) = self.defaults.filter(|_| !needs_change)
-            && self.fresh_gain(defaults)? < 1.0
-            && self.guard(defaults)? != Tone::Bad
-            && self.confirm(defaults)? != Status::Failed
-        {
-            return Ok(Found { option: Some(defaults), risky: None, defaults: self.defaults });
         }
         let mut option = None;
         for _ in 0..MAX_ATTEMPTS {
@@ -129,12 +149,12 @@ impl Search<'_> {
                 break;
             }
         }
-        let mut risky = self.tempting(option, needs_change)?;
+        let mut risky = self.best_rejected(option, needs_change)?;
         if let Some(trial) = risky {
             // On the few seeds of the search, good settings can seem to fail the guard.
             let mut other = Some(trial);
-            if self.guard(trial)? == Tone::Bad {
-                let milder = self.trials.milder(trial, self.defaults.unwrap_or(CURRENT));
+            if self.guard(trial, None)? == Status::Failed {
+                let milder = self.trials.milder(trial);
                 other = if option.is_none() { self.finalist(milder, needs_change)? } else { None };
             }
             if let Some(other) = other
@@ -144,17 +164,16 @@ impl Search<'_> {
                 risky.take_if(|trial| *trial == other);
             }
         }
-        Ok(Found { option, risky, defaults: self.defaults })
+        Ok(Found { option, risky })
     }
 
-    /// Returns the best of the `waiting` trials, or else of their milder forms, that passes the guard in all
+    /// Returns the best of the `waiting` trials, or else of their smaller versions, that passes the guard in all
     /// conditions. Unless the current settings need a change, it must also improve the goal.
     fn finalist(
         &mut self,
         mut waiting: Vec<usize>,
         needs_change: bool,
     ) -> Result<Option<usize>, Halt> {
-        let origin = self.defaults.unwrap_or(CURRENT);
         let (mut tested, mut fallback) = (Vec::new(), None);
         while tested.len() < MAX_FINALISTS {
             waiting.retain(|trial| *trial != CURRENT && !tested.contains(trial));
@@ -175,18 +194,18 @@ impl Search<'_> {
             if !needs_change && self.fresh_gain(trial)? > 1.0 - MIN_GAIN {
                 continue;
             }
-            match self.guard(trial)? {
-                Tone::Good => return Ok(Some(trial)),
-                Tone::Plain => fallback = fallback.or(Some(trial)),
-                Tone::Bad => {}
+            match self.guard(trial, None)? {
+                Status::Confirmed => return Ok(Some(trial)),
+                Status::Unconfirmed => fallback = fallback.or(Some(trial)),
+                Status::Failed => {}
             }
-            waiting.extend(self.trials.milder(trial, origin));
+            waiting.extend(self.trials.milder(trial));
         }
         Ok(fallback)
     }
 
     /// Returns the trial that would be best without the guard, if it is much better than `option`.
-    fn tempting(
+    fn best_rejected(
         &mut self,
         option: Option<usize>,
         needs_change: bool,
@@ -200,7 +219,7 @@ impl Search<'_> {
         for trial in 1..self.trials.all.len() {
             let runs = self.trials.matrix.runs(trial, self.goal().condition, Seeds::Search).len();
             let seeds = runs.min(self.trials.request.seeds);
-            let has_failed = self.verdicts.get(&(trial, self.defaults)) == Some(&Tone::Bad);
+            let has_failed = self.verdicts.get(&trial) == Some(&Status::Failed);
             if seeds >= self.screening_seeds()
                 && self.rules.limit.is_finite()
                 && self.gain(trial, seeds) < to_beat
@@ -216,7 +235,7 @@ impl Search<'_> {
         ranked.sort_by(|a, b| a.0.total_cmp(&b.0));
         for &(_, trial) in ranked.iter().take(MAX_FINALISTS) {
             // Settings that are far worse even in the condition of the goal are not worth showing.
-            let limit = USELESS * self.rules.limit;
+            let limit = MAX_SHOWN_EXCESS * self.rules.limit;
             let is_useless = |effect: &Effect| {
                 let is_median = effect.change.statistic.aggregate == Aggregate::Median;
                 is_median && effect.change.factor() > limit
@@ -236,19 +255,15 @@ impl Search<'_> {
 
     /// Returns whether a trial passes the thresholds on the first fresh seeds.
     fn confirm_once(&mut self, trial: usize) -> Result<bool, Halt> {
-        let matrix = &mut self.trials.matrix;
-        let condition = matrix.thresholds.1;
-        let count = matrix.first_count(condition)?;
-        matrix.run(&[trial], &[condition], Seeds::Fresh, count)?;
+        let count = self.first_count()?;
+        let conditions = self.trials.matrix.limited_conditions();
+        self.trials.matrix.run(&[trial], &conditions, Seeds::Fresh, count)?;
         Ok(self.evaluate(trial, Seeds::Fresh, count).holds())
     }
 
-    /// Returns whether the current settings are so poor that other options should wait for a repair.
-    pub fn is_urgent(&mut self, found: Found) -> Result<bool, Halt> {
-        let Some(repair) = found.option.filter(|_| found.option == found.defaults) else {
-            return Ok(false);
-        };
-        Ok(self.fresh_gain(repair)? <= URGENT_GAIN)
+    /// Returns the number of fresh seeds on which thresholds are first evaluated.
+    fn first_count(&mut self) -> Result<usize, Halt> {
+        self.trials.matrix.first_count(self.condition_of(0))
     }
 
     /// Returns the factor by which a trial changes the goal on fresh seeds. An improvement that is not
@@ -260,9 +275,9 @@ impl Search<'_> {
         Ok(effect.filter(|effect| effect.grade != Grade::Same).map_or(1.0, |e| e.change.factor()))
     }
 
-    /// Returns whether a trial passes the guard in all conditions. See [`verdict`].
-    fn guard(&mut self, trial: usize) -> Result<Tone, Halt> {
-        if let Some(known) = self.verdicts.get(&(trial, self.defaults)) {
+    /// Returns whether a trial passes the guard in all conditions.
+    fn guard(&mut self, trial: usize, excuse: Option<Excuse>) -> Result<Status, Halt> {
+        if let Some(known) = self.verdicts.get(&trial) {
             return Ok(*known);
         }
         let mut effects = Vec::new();
@@ -272,39 +287,42 @@ impl Search<'_> {
             for (place, condition) in self.order.clone().into_iter().enumerate() {
                 let phrase = self.trials.matrix.conditions[condition].phrase;
                 self.announce(&format!("testing a finalist {phrase}"), 0.6);
-                let (matrix, rule) =
-                    (&mut self.trials.matrix, self.rules.of(condition, self.defaults));
+                let (matrix, rule) = (&mut self.trials.matrix, self.rules.of(condition, excuse));
                 effects.extend(if settles {
                     matrix.settle(trial, condition, rule)?
                 } else {
                     matrix.grade(trial, condition, rule)?
                 });
-                if verdict(effects.iter().copied()) == Tone::Bad {
+                let fails = |e: &Effect| e.is_decisive || settles && e.grade == Grade::Excessive;
+                if effects.iter().any(fails) {
                     self.order[..=place].rotate_right(1);
                     break 'passes;
                 }
             }
         }
-        Ok(*self.verdicts.entry((trial, self.defaults)).or_insert(verdict(effects)))
+        Ok(*self.verdicts.entry(trial).or_insert(Status::of(effects)))
     }
 
     /// Returns the verdict of the fresh seeds on a trial's thresholds.
-    fn confirm(&mut self, trial: usize) -> Result<Status, Halt> {
+    pub fn confirm(&mut self, trial: usize) -> Result<Status, Halt> {
         if let Some(status) = self.statuses.get(&trial) {
             return Ok(*status);
         }
-        let condition = self.trials.matrix.thresholds.1;
-        let first = self.trials.matrix.first_count(condition)?;
+        let (first, conditions) = (self.first_count()?, self.trials.matrix.limited_conditions());
         let mut runs = first;
         let status = loop {
-            self.trials.matrix.run(&[trial], &[condition], Seeds::Fresh, runs)?;
+            self.trials.matrix.run(&[trial], &conditions, Seeds::Fresh, runs)?;
             let evaluation = self.evaluate(trial, Seeds::Fresh, runs);
-            if !evaluation.holds() || !self.evaluate(trial, Seeds::Search, usize::MAX).holds() {
+            if !evaluation.holds() || self.failure_in_search(trial).is_some() {
                 break Status::Failed;
             }
             let results = &evaluation.threshold_results;
             let is_early = runs < EARLY_FACTOR * first;
-            let wanted = results.iter().map(|r| self.runs_for(r, trial, runs, is_early)).max();
+            let wanted = results.iter().enumerate().map(|(i, result)| {
+                let done = self.trials.matrix.runs(trial, self.condition_of(i), Seeds::Fresh);
+                self.runs_for(result, &done[..runs], is_early)
+            });
+            let wanted = wanted.max();
             match wanted.filter(|&wanted| wanted > runs) {
                 Some(wanted) => {
                     let done = if trial == CURRENT { 0.0 } else { 0.85 };
@@ -319,20 +337,11 @@ impl Search<'_> {
         Ok(status)
     }
 
-    /// Returns the total number of fresh runs to spend on a threshold that passes after `runs`.
-    fn runs_for(
-        &self,
-        result: &ThresholdResult,
-        trial: usize,
-        runs: usize,
-        is_early: bool,
-    ) -> usize {
-        let (budget, matrix) = (self.trials.request.budget, &self.trials.matrix);
+    /// Returns the total number of fresh runs to spend on a threshold that passes in the runs so far.
+    fn runs_for(&self, result: &ThresholdResult, done: &[Run], is_early: bool) -> usize {
+        let (budget, runs) = (self.trials.request.budget, done.len());
         if result.event_rate.is_some() {
-            let needed = runs_needed(
-                matrix.runs(trial, matrix.thresholds.1, Seeds::Fresh),
-                self.max_event_rate,
-            );
+            let needed = runs_needed(done, self.max_event_rate);
             let next = if runs < needed { needed } else { runs.saturating_add(needed) };
             let most = needed.saturating_mul(MAX_RUNS_FACTOR).min(MAX_RUNS);
             return if result.is_settled { runs } else { next.min(most) };
@@ -360,11 +369,11 @@ fn one_run_rate(runs: &[Run]) -> f64 {
     RUNS_MARGIN * poisson::interval(0).1 * runs.len() as f64 / exposure
 }
 
-/// Returns the rate that zero-event thresholds allow, given the runs of the current settings. Fails
+/// Returns the rate that a zero-event threshold allows, given the runs of the current settings. Fails
 /// if the requested rate needs too many runs.
 pub(super) fn event_rate(
     request: &TuneRequest,
-    thresholds: &[Threshold],
+    zero: &Threshold,
     runs: &[Run],
 ) -> Result<f64, Error> {
     let rate = request.max_event_rate;
@@ -372,9 +381,9 @@ pub(super) fn event_rate(
         return Ok(rate.max(one_run_rate(runs) / proof_runs.max(1) as f64));
     }
     let needed = runs_needed(runs, rate);
-    let Some(zero) = thresholds.iter().find(|t| forbids_events(t) && needed > MAX_RUNS) else {
+    if needed <= MAX_RUNS {
         return Ok(rate);
-    };
+    }
     // The lowest rate that can be confirmed, rounded up to one significant digit.
     let lowest = one_run_rate(runs) / MAX_RUNS as f64;
     let (mut unit, mut decimals) = (1.0, 0);

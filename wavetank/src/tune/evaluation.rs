@@ -1,7 +1,7 @@
 //! Evaluates the thresholds on a set of runs.
 
 use wavetank_reports::{
-    Report, ScenarioInfo, Statistic,
+    Report, Statistic,
     report::{Number, ThresholdVerdict},
     stats::poisson,
 };
@@ -18,6 +18,8 @@ const NEVER_SHORTFALL: f64 = 10.0;
 pub struct ThresholdResult {
     /// The threshold.
     pub threshold: Threshold,
+    /// The name of the scenario or the condition in which it was evaluated.
+    pub condition: String,
     /// Whether the threshold passed. A zero-event threshold passes until the runs show a rate above
     /// the allowed rate.
     pub passed: bool,
@@ -93,7 +95,7 @@ impl Evaluation {
             let is_count = threshold.aggregate == Aggregate::Count && !forbids_events(&threshold);
             if is_count && report.runs.len() > counted {
                 let runs = report.runs[..counted].to_vec();
-                let first = Report::from_runs(ScenarioInfo::default(), runs, &[]);
+                let first = Report::from_runs(report.scenario.clone(), runs, &[]);
                 let verdict = first.verdict(&threshold);
                 return Some(judge_threshold(&first, &verdict, &threshold, max_event_rate));
             }
@@ -104,6 +106,12 @@ impl Evaluation {
             ended_early: report.unfinished.first().cloned(),
             threshold_results: report.thresholds.iter().filter_map(judge).collect(),
         }
+    }
+
+    /// Adds the results of another condition.
+    pub(super) fn and(mut self, other: Self) -> Self {
+        self.threshold_results.extend(other.threshold_results);
+        Self { seeds: other.seeds, ended_early: self.ended_early.or(other.ended_early), ..self }
     }
 
     /// Returns whether all runs completed and all thresholds passed.
@@ -164,6 +172,7 @@ fn judge_threshold(
     };
     ThresholdResult {
         threshold: threshold.clone(),
+        condition: report.scenario.name.clone(),
         passed: verdict.passed,
         is_settled: verdict.settled,
         more_seeds: verdict.more_seeds,
@@ -193,6 +202,7 @@ fn judge_zero_events(
     let excess = rate(count as f64) / max_event_rate;
     ThresholdResult {
         threshold: threshold.clone(),
+        condition: report.scenario.name.clone(),
         passed,
         is_settled: !passed || event_rate.interval[1] <= max_event_rate,
         more_seeds: None,

@@ -95,10 +95,11 @@ impl Knob {
         Ok(self)
     }
 
-    /// Returns the preset's value, if the knob is a gossip setting of the whole cluster.
+    /// Returns the preset's value, if the knob is a gossip setting.
     fn default_value(&self, scenario: &CheckedScenario) -> Option<String> {
         let settings = preset_settings(Some(scenario.preset.name.to_owned()));
-        current_value(&settings, &self.path).filter(|_| self.path.starts_with("cluster.config."))
+        let (_, name) = self.path.split_once(".config.")?;
+        current_value(&settings, &format!("cluster.config.{name}"))
     }
 
     /// Returns the index of the value that is closest to the product's default, without passing it on
@@ -311,7 +312,10 @@ pub fn knobs_for(
     }
     if needs_gossip {
         match knobs_of(product, scenario) {
-            Ok(gossip) => knobs.extend(gossip),
+            Ok(gossip) => {
+                let overridden = group_knobs(&gossip, scenario);
+                knobs.extend(gossip.into_iter().chain(overridden));
+            }
             Err(why) if knobs.is_empty() => return Err(why),
             Err(_) => {}
         }
@@ -327,6 +331,16 @@ pub fn knobs_for(
         knobs.retain(|knob| !knob.path.ends_with(".peer_timeout"));
     }
     Ok(knobs)
+}
+
+/// Returns a knob for each group that overrides the setting of one of the cluster's knobs.
+fn group_knobs(knobs: &[Knob], scenario: &CheckedScenario) -> Vec<Knob> {
+    let is_override = |path: &String| {
+        let own = path.strip_prefix("cluster.groups.").and_then(|rest| rest.split_once('.'));
+        own.is_some_and(|(_, key)| knobs.iter().any(|knob| knob.path == format!("cluster.{key}")))
+    };
+    let paths = scenario.settings().into_iter().map(|(path, _)| path).filter(is_override);
+    paths.flat_map(|path| Knob { path, values: Vec::new() }.with_default_range(scenario)).collect()
 }
 
 /// Returns the settings of Consul's checks, DNS cache and locks that affect a metric and are enabled

@@ -7,6 +7,7 @@
 //! The result is determined by the request. Stored runs are reused, so an interrupted search
 //! resumes where it stopped.
 
+mod choices;
 mod confirm;
 mod evaluation;
 mod knob;
@@ -16,7 +17,7 @@ mod trials;
 use std::{path::Path, rc::Rc};
 
 use serde_json::{Value, json};
-use wavetank_reports::{Report, ScenarioInfo, Statistic, scorecard::Change, terminal::Tone};
+use wavetank_reports::{Report, Statistic, scorecard::Change};
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
     metrics::{self, Metric},
@@ -27,15 +28,17 @@ use wavetank_sim_core::{
 pub use evaluation::{Evaluation, EventRate, ThresholdResult};
 pub use knob::{knobs_for, knobs_of};
 
-pub use crate::study::Knob;
+pub use crate::{conditions::Status, study::Knob};
 use crate::{
     conditions::{self, CURRENT, Condition, Halt, MAX_REGRESSION, Matrix, Results, Seeds},
     output_folder::{FolderKind, OutputFolder},
     run::Options,
-    scenario::{Error, Scenario, scenario_info},
+    scenario::{Error, Scenario},
     study::{Store, VERSION},
 };
-use confirm::{Found, Rules};
+use choices::Column;
+use confirm::Rules;
+use evaluation::forbids_events;
 use search::Search;
 use trials::Trials;
 
@@ -51,8 +54,6 @@ pub const MAX_GOALS: usize = 3;
 pub const MIN_GAIN: f64 = 0.05;
 /// Offset from the first search seed to the first fresh seed.
 pub const FRESH_SEED_OFFSET: u64 = 1_000_000_000;
-/// The most options that are shown although they fail the guard.
-const MAX_RISKY: usize = 2;
 
 /// The options that a search without goals looks for: the name, the metrics, and parts of the names of
 /// settings that hardly affect them. Each option uses the first of its metrics that is above zero with
@@ -161,17 +162,6 @@ pub struct TuneProgress {
     pub done: f64,
 }
 
-/// What the fresh seeds show about settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Status {
-    /// The guard and all thresholds pass, and more seeds are unlikely to change that.
-    Confirmed,
-    /// They pass, but more seeds could make one fail, or a problem gets worse.
-    Unconfirmed,
-    /// A threshold or the guard fails.
-    Failed,
-}
-
 /// A metric to optimize.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Goal {
@@ -190,7 +180,7 @@ pub struct Goal {
 pub struct Choice {
     /// The column heading, such as `current` or `faster`.
     pub name: String,
-    /// The goal of these settings, or `None` for the current settings.
+    /// The goal of these settings, or `None` for the current settings and for a repair.
     pub goal: Option<Goal>,
     /// The change of the goal from the current settings.
     pub gain: Option<Change>,
@@ -232,15 +222,11 @@ pub enum EndReason {
 /// The result of a search.
 #[derive(Debug)]
 pub struct TuneResult {
-    /// The name and the facts of the scenario.
-    pub scenario: ScenarioInfo,
     /// The goals that were searched.
     pub goals: Vec<Goal>,
-    /// The index of the condition in which the thresholds are evaluated.
-    pub threshold_condition: usize,
     /// The current settings.
     pub current: Choice,
-    /// The alternatives. First comes up to one option per goal, which passes the guard and improves
+    /// The alternatives. First come a repair and up to one option per goal, which passes the guard and improves
     /// the goal by at least [`MIN_GAIN`], unless the current settings fail a threshold. The others have
     /// [`Status::Failed`]: they gain much more but fail the guard, or they come closest to passing.
     pub options: Vec<Choice>,
@@ -289,189 +275,48 @@ pub fn tune(
     out_of_time: &dyn Fn() -> bool,
     progress: &dyn Fn(TuneProgress),
 ) -> Result<Option<TuneResult>, Error> {
+    if request.knobs.is_empty() {
+        let text = "nothing to tune; name a setting, such as --vary gossip_interval";
+        return Err(Error::Usage(text.to_owned()));
+    }
     let (checked, conditions) = (request.base.check()?, request.scaled_conditions()?);
     let output = folder.map(|folder| claim(folder, request, &checked)).transpose()?;
-    let (store, scenario) = (folder.map(Store::new), scenario_info(&checked));
+    let store = folder.map(Store::new);
     let thresholds = checked.thresholds.clone();
     let goals = request.goals.iter().map(|goal| goal.metric);
     let wanted = goals.chain(thresholds.iter().map(|threshold| threshold.metric));
     let seeds = [0, FRESH_SEED_OFFSET].map(|offset| checked.plan.seed.wrapping_add(offset));
     let matrix = Matrix::new(conditions, wanted, seeds, options, store.as_ref());
     let mut trials = Trials::new(request, checked, matrix);
-    let prepared = Halt::allow_stop(prepare(request, &mut trials.matrix, thresholds))?;
+    let prepared = Halt::allow_stop(prepare(request, &mut trials.matrix, &thresholds))?;
     let Some((rules, max_event_rate)) = prepared else { return Ok(None) };
     let mut search = Search::new(trials, rules, max_event_rate, out_of_time, progress);
-    let mut found = Vec::new();
     let mut find_all = || {
-        for stage in 0..search.rules.goals.len() {
-            found.push(search.optimize(stage)?);
-            if request.goals.is_empty() && search.is_urgent(found[stage])? {
-                found[..stage].fill(Found::default());
-                break;
-            }
-        }
-        let columns = search.columns(&found);
+        let columns = search.find_columns()?;
         Ok((search.results(&columns)?, columns))
     };
     let (results, columns) = if let Some(finished) = Halt::allow_stop(find_all())? {
         finished
     } else {
         search.ended = EndReason::Stopped;
-        let best = Column {
-            name: "best so far",
-            trial: search.center,
-            stage: search.stage,
-            defaults: None,
-        };
-        let columns = if best.trial == CURRENT { Vec::new() } else { vec![best] };
+        let columns = Column::so_far(&search);
         let Some(results) = Halt::allow_stop(search.results(&columns))? else { return Ok(None) };
         (results, columns)
     };
-    let mut options: Vec<Choice> = Vec::new();
-    for (i, column) in columns.iter().enumerate() {
-        let goal = search.rules.goals[column.stage].clone();
-        let mut option = search.choice(column.trial, &results);
-        option.status = option.status.max(match results.verdict(i) {
-            _ if !column.name.is_empty() => Status::Failed,
-            Tone::Good => Status::Confirmed,
-            Tone::Plain => Status::Unconfirmed,
-            Tone::Bad => Status::Failed,
-        });
-        let condition = search.trials.matrix.conditions[goal.condition].name;
-        let own = results.findings(i).filter(|found| found.condition.name == condition);
-        option.gain = own.map(|found| found.effect.change).find(|c| c.statistic == goal.statistic);
-        // If the current settings fail, an option may pass without earning a name such as "cheaper".
-        let improves = option.gain.is_some_and(|gain| gain.factor() < 1.0);
-        let name = match column.name {
-            "" if column.defaults == Some(column.trial) => "repair",
-            "" if improves => &goal.name,
-            "" => "recommended",
-            "risky"
-                if columns[..i].iter().all(|other| other.stage != column.stage)
-                    && request.goals.is_empty() =>
-            {
-                &goal.name
-            }
-            name => name,
-        };
-        let repeats = options.iter().filter(|other| other.name.starts_with(name)).count();
-        option.name =
-            if repeats == 0 { name.to_owned() } else { format!("{name} {}", repeats + 1) };
-        options.push(Choice { goal: Some(goal), ..option });
-    }
+    let [search_runs, fresh_runs] = search.trials.matrix.run_counts;
     Ok(Some(TuneResult {
-        scenario,
-        threshold_condition: search.trials.matrix.thresholds.1,
-        options,
+        options: search.options(&columns, &results),
         current: search.choice(CURRENT, &results),
         results,
         candidates: search.candidates(),
         knobs: search.trials.knobs_with_current_values(),
         tried: search.trials.all.len(),
         ended: search.ended,
-        runs: search.trials.matrix.run_counts.iter().sum(),
-        search_runs: search.trials.matrix.run_counts[0],
+        runs: search_runs + fresh_runs,
+        search_runs,
         goals: search.rules.goals,
         folder: output,
     }))
-}
-
-/// A column of the result.
-#[derive(Clone, Copy)]
-struct Column {
-    /// The heading of settings that are not recommended, or empty for an option.
-    name: &'static str,
-    trial: usize,
-    /// The index of the goal.
-    stage: usize,
-    /// The trial that can excuse its regressions.
-    defaults: Option<usize>,
-}
-
-impl Search<'_> {
-    /// Returns the columns for what was found for each goal: repairs, then the options that clearly
-    /// pass the guard, the other options, and the settings that fail.
-    fn columns(&self, found: &[Found]) -> Vec<Column> {
-        let of = |name, trial: fn(&Found) -> Option<usize>| {
-            let column = |(stage, found): (usize, &Found)| {
-                Some(Column { name, trial: trial(found)?, stage, defaults: found.defaults })
-            };
-            found.iter().enumerate().filter_map(column).collect::<Vec<Column>>()
-        };
-        let mut all = of("", |found| found.option);
-        let is_clear = |c: &Column| self.verdicts.get(&(c.trial, c.defaults)) == Some(&Tone::Good);
-        all.sort_by_key(|column| (column.defaults.is_none(), !is_clear(column)));
-        let mut risky = of("risky", |found| found.risky);
-        risky.sort_by_key(|column| found[column.stage].option.is_some());
-        risky.truncate(MAX_GOALS.saturating_sub(all.len()).clamp(1, MAX_RISKY));
-        all.extend(risky);
-        if all.iter().all(|column| !column.name.is_empty())
-            && self.statuses[&CURRENT] == Status::Failed
-        {
-            let (trial, stage, defaults) = (self.center, self.stage, self.defaults);
-            all.push(Column { name: "closest", trial, stage, defaults });
-        }
-        let mut seen = vec![CURRENT];
-        all.retain(|column| {
-            let is_new = !seen.contains(&column.trial);
-            seen.push(column.trial);
-            is_new
-        });
-        all
-    }
-
-    /// Compares the columns with the current settings in every condition. After an interrupt, only the
-    /// finished runs of the search are used.
-    fn results(&mut self, columns: &[Column]) -> Result<Results, Halt> {
-        let (mut conditions, count) = (Vec::new(), self.trials.matrix.conditions.len());
-        for condition in 0..count {
-            let phrase = self.trials.matrix.conditions[condition].phrase;
-            let done = 1.0 + condition as f64 / count as f64;
-            self.announce_step(&format!("comparing the options {phrase}"), done);
-            let rule = |column: &Column| (column.trial, self.rules.of(condition, column.defaults));
-            let variants: Vec<_> = columns.iter().map(rule).collect();
-            let (matrix, pinned) = (&mut self.trials.matrix, self.rules.of(condition, None).wanted);
-            if self.ended != EndReason::Stopped {
-                conditions.push(matrix.results(condition, &variants, pinned)?);
-                continue;
-            }
-            let trials = columns.iter().map(|column| column.trial).chain([CURRENT]);
-            let runs = trials.map(|trial| matrix.runs(trial, condition, Seeds::Search).len()).min();
-            if let Some(runs @ 1..) = runs {
-                conditions.push(matrix.results_on(
-                    condition,
-                    &variants,
-                    pinned,
-                    (Seeds::Search, runs),
-                )?);
-            }
-        }
-        Ok(Results { conditions })
-    }
-
-    /// Returns a trial with the verdict on its thresholds, under the name `current`.
-    fn choice(&mut self, trial: usize, results: &Results) -> Choice {
-        let seeds = if self.ended == EndReason::Stopped { Seeds::Search } else { Seeds::Fresh };
-        let mut evaluation = self.evaluate(trial, seeds, usize::MAX);
-        let on_search_seeds = self.evaluate(trial, Seeds::Search, usize::MAX);
-        if evaluation.holds() && !on_search_seeds.holds() {
-            evaluation = on_search_seeds;
-        }
-        let status = match self.statuses.get(&trial) {
-            _ if !evaluation.holds() => Status::Failed,
-            status => status.copied().unwrap_or(Status::Unconfirmed),
-        };
-        let runs = results.conditions.first().map_or(0, |first| first.runs);
-        Choice {
-            name: "current".to_owned(),
-            goal: None,
-            gain: None,
-            changes: self.trials.all[trial].changes.clone(),
-            report: (*self.trials.matrix.report(trial, 0, seeds, runs)).clone(),
-            evaluation,
-            status,
-        }
-    }
 }
 
 /// Checks a request, and returns the scenario at both ends of each knob's range.
@@ -480,9 +325,6 @@ fn validate(request: &TuneRequest) -> Result<Vec<CheckedScenario>, Error> {
     let refused = |text: String| Err(Error::Usage(text));
     if request.goals.len() > MAX_GOALS {
         return refused(format!("too many goals; use at most {MAX_GOALS}"));
-    }
-    if request.knobs.is_empty() {
-        return refused("nothing to tune; name a setting, such as --vary gossip_interval".into());
     }
     for (i, Knob { path, values }) in request.knobs.iter().enumerate() {
         if request.knobs[..i].iter().any(|knob| knob.has_same_key(&request.knobs[i])) {
@@ -506,24 +348,31 @@ fn validate(request: &TuneRequest) -> Result<Vec<CheckedScenario>, Error> {
 fn prepare(
     request: &TuneRequest,
     matrix: &mut Matrix<'_>,
-    thresholds: Vec<Threshold>,
+    thresholds: &[Threshold],
 ) -> Result<(Rules, f64), Halt> {
     let refused = |text: String| Halt::Failed(Error::Usage(text));
     let has_scenario = matrix.conditions[0] == Condition::SCENARIO;
-    let lacking = |report: &Report| {
-        thresholds.iter().find_map(|t| Some((t, report.view(t.metric).why_no_data()?)))
-    };
-    // Thresholds belong to the user's scenario, if there is one. A limit on a problem is not meant for
-    // a condition that causes the problem on purpose.
-    let metrics: Vec<_> = thresholds.iter().map(|t| t.metric).filter(|m| !m.is_problem()).collect();
-    let found =
-        find(request, matrix, &metrics, &|report| has_scenario || lacking(report).is_none())?;
-    let limited = found.map_or(0, |(condition, _)| condition);
-    matrix.run(&[CURRENT], &[limited], Seeds::Search, request.seeds)?;
-    let report = matrix.report(CURRENT, limited, Seeds::Search, request.seeds);
-    if let Some((Threshold { metric, expression, .. }, why)) = lacking(&report) {
-        let name = metric.name;
-        return Err(refused(format!("no data for {name}, so `{expression}` cannot pass: {why}")));
+    let mut rate = request.max_event_rate;
+    for threshold in thresholds {
+        // Thresholds belong to the user's scenario, if there is one. A limit on a problem is not meant
+        // for a condition that causes the problem on purpose.
+        let metric = Some(threshold.metric).filter(|metric| !metric.is_problem());
+        let lacking = |report: &Report| report.view(threshold.metric).why_no_data();
+        let found =
+            find(request, matrix, metric.as_slice(), &|r| has_scenario || lacking(r).is_none())?;
+        let condition = found.map_or(0, |(condition, _)| condition);
+        let report = matrix.report(CURRENT, condition, Seeds::Search, request.seeds);
+        if let Some(why) = lacking(&report) {
+            let (name, expression) = (threshold.metric.name, &threshold.expression);
+            return Err(refused(format!(
+                "no data for {name}, so `{expression}` cannot pass: {why}"
+            )));
+        }
+        if forbids_events(threshold) {
+            let own = confirm::event_rate(request, threshold, &report.runs);
+            rate = rate.max(own.map_err(Halt::Failed)?);
+        }
+        matrix.add_threshold(threshold.clone(), condition);
     }
     let mut goals = Vec::new();
     for (name, metrics, ignored) in STANDARD_GOALS.into_iter().filter(|_| request.goals.is_empty())
@@ -563,10 +412,10 @@ fn prepare(
             if request.goals.len() == 1 { "tuned".to_owned() } else { format!("option {}", i + 1) };
         goals.push(Goal { name, statistic, condition, ignored: &[] });
     }
-    let rate = confirm::event_rate(request, &thresholds, &report.runs).map_err(Halt::Failed)?;
-    matrix.set_thresholds(thresholds, limited);
-    let count = matrix.conditions.len();
-    Ok((Rules::new(goals, request.max_regression, count, &matrix.thresholds), rate))
+    if goals.is_empty() {
+        return Err(refused("nothing to measure; the cluster needs at least two nodes".to_owned()));
+    }
+    Ok((Rules::new(goals, request.max_regression, &matrix.thresholds), rate))
 }
 
 /// Returns the first condition whose report of the current settings meets a test. The user's scenario
@@ -580,8 +429,8 @@ fn find(
     let mut order: Vec<usize> = (0..matrix.conditions.len()).collect();
     order.sort_by_key(|&i| {
         let condition = &matrix.conditions[i];
-        let is_meant = metrics.iter().any(|metric| condition.topics.contains(&metric.topic));
-        (*condition != Condition::SCENARIO, !is_meant)
+        let measures_topic = metrics.iter().any(|metric| condition.topics.contains(&metric.topic));
+        (*condition != Condition::SCENARIO, !measures_topic)
     });
     for condition in order {
         matrix.run(&[CURRENT], &[condition], Seeds::Search, request.seeds)?;

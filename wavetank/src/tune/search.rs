@@ -9,8 +9,7 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use wavetank_reports::{
     Report, Statistic, conditions,
-    scorecard::{self, Change, LARGE},
-    terminal::Tone,
+    scorecard::{self, Change},
 };
 use wavetank_sim_core::{
     metrics::{self, Topic},
@@ -29,9 +28,11 @@ const STRIDE_DIVISORS: [usize; 3] = [3, 5, usize::MAX];
 /// The number of candidates that advance to more seeds together.
 const HEAT_SIZE: usize = 3;
 /// The most seeds on which candidates are compared after failed confirmations.
-const MAX_SEEDS: usize = 64;
+const MAX_SEARCH_SEEDS: usize = 64;
 /// The fewest seeds on which a change is tested for having any effect.
 const SIMPLIFY_SEEDS: usize = 8;
+/// The cost up to which a change is reverted, beyond the noise. It outweighs small side effects.
+const SIMPLIFY_MARGIN: f64 = 0.02;
 /// The cost of changing a setting, as a fraction of the goal. It keeps changes minimal.
 pub(super) const CHANGE_COST: f64 = 0.015;
 /// The weight of a topic's worst regression against an equal improvement of the goal.
@@ -60,16 +61,14 @@ pub(super) struct Search<'a> {
     pub ended: EndReason,
     /// What the fresh seeds show about the thresholds, by trial.
     pub statuses: BTreeMap<usize, Status>,
-    /// What the fresh seeds show about the guard, by trial and [`Self::defaults`].
-    pub verdicts: BTreeMap<(usize, Option<usize>), Tone>,
+    /// What the fresh seeds show about the guard, by trial.
+    pub verdicts: BTreeMap<usize, Status>,
     /// The conditions in the order in which finalists are tested: those that last failed come first.
     pub order: Vec<usize>,
     /// The allowed rate of a zero-event threshold, per node-hour.
     pub max_event_rate: f64,
     /// The index of the goal that is being optimized.
     pub stage: usize,
-    /// The product's defaults, if the current settings are far worse at this goal.
-    pub defaults: Option<usize>,
     /// The number of seeds on which candidates are compared.
     pub seeds: usize,
     /// The best settings so far for this goal.
@@ -101,7 +100,6 @@ impl<'a> Search<'a> {
             verdicts: BTreeMap::new(),
             max_event_rate,
             stage: 0,
-            defaults: None,
             center: CURRENT,
             margins: BTreeMap::new(),
             percentiles: BTreeMap::new(),
@@ -110,23 +108,9 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Starts the search for a goal, from the product's defaults if those are far better at it.
-    pub fn begin(&mut self, stage: usize) -> Result<(), Halt> {
-        (self.stage, self.defaults) = (stage, None);
-        (self.center, self.seeds) = (CURRENT, self.trials.request.seeds);
-        let Some(defaults) = self.trials.defaults().filter(|trial| *trial != CURRENT) else {
-            return Ok(());
-        };
-        self.run(&[CURRENT, defaults], self.seeds)?;
-        let factors =
-            [self.goal().statistic, self.tail()].map(|s| self.factor(s, defaults, self.seeds));
-        if factors.iter().any(|factor| factor * self.rules.limit < 1.0) {
-            (self.center, self.defaults) = (defaults, Some(defaults));
-            // Keep the user's other choices.
-            self.simplify()?;
-            self.defaults = Some(self.center);
-        }
-        Ok(())
+    /// Starts the search for a goal.
+    pub fn begin(&mut self, stage: usize) {
+        (self.stage, self.center, self.seeds) = (stage, CURRENT, self.trials.request.seeds);
     }
 
     /// Returns the goal that is being optimized.
@@ -154,9 +138,9 @@ impl<'a> Search<'a> {
             while !self.is_spent() {
                 let neighbors = self.trials.neighbors(self.center, divisor, self.goal().ignored);
                 let mut next = self.race(&neighbors)?;
-                // Along a limit, progress takes two changes: one gains, and one makes room for it.
+                // Near a threshold, a gain often needs a second change that compensates for it.
                 if next.is_none()
-                    && !self.trials.matrix.thresholds.0.is_empty()
+                    && !self.trials.matrix.limited_conditions().is_empty()
                     && let Some(tempting) = self.best_infeasible(&neighbors)
                 {
                     let repairs = self.trials.neighbors(tempting, divisor, &[]);
@@ -178,7 +162,7 @@ impl<'a> Search<'a> {
             let simpler = self.trials.at(positions).filter(|t| ![self.center, CURRENT].contains(t));
             let Some(simpler) = simpler else { continue };
             self.run(&[CURRENT, self.center, simpler], seeds)?;
-            let noise = self.noise([self.center, simpler]);
+            let noise = self.noise([self.center, simpler]) + SIMPLIFY_MARGIN;
             if self.cost(simpler, seeds) < (self.cost(self.center, seeds) + noise).min(INFEASIBLE) {
                 self.center = simpler;
             }
@@ -217,12 +201,8 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the conditions of the goal and of the thresholds.
-    fn main_conditions(&self) -> [usize; 2] {
-        let (thresholds, condition) = &self.trials.matrix.thresholds;
-        [
-            self.goal().condition,
-            if thresholds.is_empty() { self.goal().condition } else { *condition },
-        ]
+    fn main_conditions(&self) -> Vec<usize> {
+        [self.trials.matrix.limited_conditions(), vec![self.goal().condition]].concat()
     }
 
     /// Returns each condition of the search with its number of seeds, out of `seeds`.
@@ -240,8 +220,7 @@ impl<'a> Search<'a> {
     /// Runs trials in all conditions of the search.
     pub fn run(&mut self, trials: &[usize], seeds: usize) -> Result<(), Halt> {
         for (condition, count) in self.conditions(seeds) {
-            let all = [trials, self.defaults.as_slice()].concat();
-            self.trials.matrix.run(&all, &[condition], Seeds::Search, count)?;
+            self.trials.matrix.run(trials, &[condition], Seeds::Search, count)?;
         }
         Ok(())
     }
@@ -336,7 +315,7 @@ impl<'a> Search<'a> {
             if let Some(&percentile) = self.percentiles.get(&i) {
                 let tail =
                     Statistic::new(result.threshold.metric, Aggregate::Percentile(percentile));
-                let value = tail.value(&self.report(trial, self.main_conditions()[1], seeds));
+                let value = tail.value(&self.report(trial, self.condition_of(i), seeds));
                 violation += if value > Some(result.threshold.value) { 0.05 } else { 0.0 };
             }
         }
@@ -369,17 +348,13 @@ impl<'a> Search<'a> {
                 continue;
             }
             let [a, b] = [CURRENT, trial].map(|trial| self.report(trial, condition, count));
-            let defaults = self.defaults.map(|defaults| self.report(defaults, condition, count));
             let exempt = self.rules.of(condition, None).guard.exempt;
             for statistic in conditions::statistics(&[&a, &b], &[]) {
                 if exempt.contains(&statistic) || !is_steady(statistic, [&a, &b], condition) {
                     continue;
                 }
                 let factor = Change::new(statistic, [&a, &b]).factor();
-                let is_excused = |d: &Rc<Report>| Change::new(statistic, [d, &b]).factor() <= LARGE;
-                if !defaults.as_ref().is_some_and(is_excused) {
-                    excess += (log(factor) - allowed).max(0.0);
-                }
+                excess += (log(factor) - allowed).max(0.0);
                 let topic = statistic.metric.topic;
                 match by_topic.iter_mut().find(|worst| worst.0 == topic) {
                     Some((_, worst)) => *worst = worst.max(log(factor)),
@@ -418,9 +393,28 @@ impl<'a> Search<'a> {
 
     /// Evaluates the thresholds on a trial's first `count` runs on a set of seeds.
     pub fn evaluate(&mut self, trial: usize, seeds: Seeds, count: usize) -> Evaluation {
-        let matrix = &mut self.trials.matrix;
-        let report = matrix.report(trial, matrix.thresholds.1, seeds, count);
-        Evaluation::of(&report, self.trials.request.seeds, self.max_event_rate)
+        // The first condition is the user's scenario, whose runs may end early.
+        let mut conditions = [vec![0], self.trials.matrix.limited_conditions()].concat();
+        conditions.dedup();
+        let evaluate = |condition| {
+            let report = self.trials.matrix.report(trial, condition, seeds, count);
+            Evaluation::of(&report, self.trials.request.seeds, self.max_event_rate)
+        };
+        conditions.into_iter().map(evaluate).reduce(Evaluation::and).expect("a first condition")
+    }
+
+    /// Returns the condition of the threshold at an index of an [`Evaluation`].
+    pub fn condition_of(&self, threshold: usize) -> usize {
+        let all = self.trials.matrix.thresholds.iter().enumerate();
+        all.flat_map(|(i, own)| own.iter().map(move |_| i)).nth(threshold).unwrap_or(0)
+    }
+
+    /// Returns the evaluation of a trial's search runs, if it has any and they fail a threshold.
+    pub fn failure_in_search(&mut self, trial: usize) -> Option<Evaluation> {
+        let matrix = &self.trials.matrix;
+        let has_run = |&c: &usize| !matrix.runs(trial, c, Seeds::Search).is_empty();
+        let has_runs = matrix.limited_conditions().iter().all(has_run);
+        Some(self.evaluate(trial, Seeds::Search, usize::MAX)).filter(|e| has_runs && !e.holds())
     }
 
     /// Returns whether a trial passes the thresholds and the guard on the search seeds.
@@ -451,7 +445,7 @@ impl<'a> Search<'a> {
                 let stricter = self.percentiles.entry(i).or_insert(percentile);
                 let beyond = 100_000 - 100_000 * stricter.numerator() / Percent::WHOLE;
                 *stricter = Percent::thousandths(100_000 - beyond / 4);
-                self.seeds = self.seeds.max(MAX_SEEDS);
+                self.seeds = self.seeds.max(MAX_SEARCH_SEEDS);
                 continue;
             }
             let optimism = (seen - result.margin().unwrap_or(0.0)).clamp(0.0, 0.2);
@@ -460,7 +454,7 @@ impl<'a> Search<'a> {
         }
         // A rare failure shows only on as many seeds as it took to find it.
         let needed = if fresh.holds() { 2 * self.seeds } else { fresh.seeds };
-        self.seeds = needed.min(MAX_SEEDS).max(self.seeds);
+        self.seeds = needed.min(MAX_SEARCH_SEEDS).max(self.seeds);
         can_help
     }
 
@@ -476,8 +470,7 @@ impl<'a> Search<'a> {
             if values.iter().all(Option::is_none) {
                 continue;
             }
-            let verdicts = || self.verdicts.iter().filter(|((tested, _), _)| *tested == trial);
-            let is_guarded = verdicts().map(|(_, verdict)| *verdict != Tone::Bad).max();
+            let is_guarded = self.verdicts.get(&trial).map(|verdict| *verdict != Status::Failed);
             let passed = self.statuses.get(&trial) != Some(&Status::Failed)
                 && is_guarded.unwrap_or_else(|| self.passes(trial, seeds));
             all.push(Candidate { changes: self.trials.all[trial].changes.clone(), values, passed });

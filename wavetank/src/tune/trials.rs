@@ -92,11 +92,10 @@ impl<'a> Trials<'a> {
         index
     }
 
-    /// Returns the trial that is closest to the product's defaults.
-    pub fn defaults(&mut self) -> Option<usize> {
+    /// Returns the positions that are closest to the product's defaults.
+    pub fn defaults(&self) -> Vec<usize> {
         let knobs = self.knobs.iter().zip(&self.all[CURRENT].positions);
-        let positions = knobs.map(|(knob, &at)| knob.toward_default(at, &self.current)).collect();
-        self.near(positions)
+        knobs.map(|(knob, &at)| knob.toward_default(at, &self.current)).collect()
     }
 
     /// Returns the trials one stride away from a trial, or all trials if there are only a few. A
@@ -125,7 +124,7 @@ impl<'a> Trials<'a> {
         self.distinct(all)
     }
 
-    /// Returns the positions after a knob has moved and its [partner](COUPLED) has made up for it.
+    /// Returns the positions after a knob has moved and its [partner](COUPLED) has compensated.
     fn coupled_move(&self, from: &[usize], knob: usize, to: usize) -> Option<Vec<usize>> {
         let (_, name, power) = COUPLED.iter().find(|pair| self.knob(pair.0) == Some(knob))?;
         let (moved, other) = (&self.knobs[knob], self.knob(name)?);
@@ -138,10 +137,10 @@ impl<'a> Trials<'a> {
         Some(positions)
     }
 
-    /// Returns the milder forms of a trial: without one of its changes from `origin`, or with half of
+    /// Returns smaller versions of a trial: without one of its changes, or with half of
     /// each.
-    pub fn milder(&mut self, trial: usize, origin: usize) -> Vec<usize> {
-        let [from, to] = [trial, origin].map(|trial| &self.all[trial].positions);
+    pub fn milder(&mut self, trial: usize) -> Vec<usize> {
+        let [from, to] = [trial, CURRENT].map(|trial| &self.all[trial].positions);
         let without = |knob: usize| [&from[..knob], &[to[knob]], &from[knob + 1..]].concat();
         let half = |(&a, &b): (&usize, &usize)| {
             if a > b { a - (a - b).div_ceil(2) } else { a + (b - a).div_ceil(2) }
@@ -170,7 +169,7 @@ impl<'a> Trials<'a> {
     /// memberlist's profiles use up to three fifths of the interval, which is the limit for a tuned
     /// timeout. An untuned timeout only has to expire by the next probe.
     fn leaves_time_for_indirect_probes(&self, checked: &CheckedScenario) -> bool {
-        let is_knob = self.knobs.iter().any(|knob| knob.path.ends_with("probe_timeout"));
+        let is_knob = self.knob("probe_timeout").is_some();
         let fifths = if is_knob { 3 } else { 5 };
         let timers = |config: &Config| (config.probe_timeout, config.probe_interval);
         let current = &self.current.plan.cluster.configs;

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use wavetank::{
     Scenario, ScenarioReport,
-    config_files::{File, Imported, Product, guess},
-    scenarios::{self, files::read_text, idle_text, presets},
+    config_files::{File, Imported, Product, guess, product_with_servers},
+    scenarios::{self, files::read_text, presets},
 };
 
 use super::{Args, DEFAULT_SEEDS};
@@ -45,8 +45,9 @@ enum Base {
     Scenario(Box<Scenario>),
     /// The default scenario of `wavetank run`.
     Default,
-    /// A cluster without a timeline, for the standard conditions.
-    Idle,
+    /// A cluster without a timeline, for the standard conditions. If either side has servers, this is
+    /// their number, and the other side gets them too.
+    Idle(Option<u32>),
 }
 
 /// Reads and validates both sides.
@@ -79,7 +80,10 @@ pub fn read_sides(args: &Args, screen: &Screen) -> Result<[Side; 2], Failure> {
     let base = match base {
         Some(scenario) => Base::Scenario(Box::new(scenario)),
         None if is_report(&a) || b.as_ref().is_some_and(is_report) => Base::Default,
-        None => Base::Idle,
+        None => Base::Idle([Some(&a), b.as_ref()].into_iter().find_map(|side| match side {
+            Some(Input::Product(imported)) => imported.server_count(),
+            _ => None,
+        })),
     };
     if let Some(b) = b {
         let label = args.b.clone().unwrap_or_default();
@@ -187,19 +191,23 @@ fn side(
     with: &[(String, String)],
     screen: &Screen,
 ) -> Result<Side, Failure> {
-    let has_timeline = !matches!(base, Base::Idle);
+    let has_timeline = !matches!(base, Base::Idle(_));
     let network = [("network.loss", &args.loss), ("network.latency", &args.latency)];
     let network =
         network.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value.clone()?)));
     let set: Vec<(String, String)> = network.chain(args.set.iter().cloned()).collect();
-    let in_base = |preset: &str, nodes: &dyn Fn() -> u32| match base {
+    let in_base = |preset: &str, imported: Option<&Imported>, nodes: &dyn Fn() -> u32| match base {
         Base::Scenario(scenario) => scenario.as_ref().clone(),
         Base::Default => lookup::default_scenario(preset, nodes(), None, None),
-        Base::Idle => {
-            let idle = Scenario::raw("cluster", &idle_text(preset, nodes(), None, None));
-            // Coordinates take a fifth of a Serf cluster's run time and affect no other metric.
-            let is_serf = presets::get(preset).is_some_and(|preset| preset.config.serf.is_some());
-            if is_serf { idle.set("cluster.coordinates", false) } else { idle }
+        Base::Idle(servers) => {
+            let idle = lookup::idle_scenario(args.a(), (preset, imported), nodes(), [None; 2]);
+            let lacks_servers = imported.is_none_or(|own: &Imported| own.servers.is_empty());
+            match (product_with_servers(preset), servers) {
+                (Some(product), Some(count)) if lacks_servers => {
+                    idle.set(&format!("cluster.{product}.servers"), count)
+                }
+                _ => idle,
+            }
         }
     };
     let (scenario, imported) = match input {
@@ -220,20 +228,21 @@ fn side(
         }
         Input::Product(imported) => {
             let nodes = || crate::product::cluster_size(&imported, args.nodes, screen);
-            let scenario = in_base(imported.preset, &nodes);
+            let scenario = in_base(imported.preset, Some(&imported), &nodes);
             product::note_unused_servers(&imported, &scenario, screen);
             (scenario.with_config(&imported), Some(imported))
         }
         Input::Preset(preset) => {
             let nodes = || args.nodes.unwrap_or_else(|| lookup::usual_nodes(preset));
-            (in_base(preset, &nodes).set("cluster.preset", preset), None)
+            (in_base(preset, None, &nodes).set("cluster.preset", preset), None)
         }
         Input::Scenario(scenario) => (*scenario, None),
     };
-    let mut scenario = scenario.with_settings(&set).with_settings(with);
+    let mut scenario = scenario.with_settings(&set);
     if let Some(nodes) = args.nodes {
         scenario = scenario.nodes(nodes);
     }
+    let scenario = scenario.with_settings(with);
     let checked = scenario.check()?;
     if let Some(imported) = &imported {
         product::warn_of_other_size(imported, [&checked.plan.cluster], screen);

@@ -4,11 +4,14 @@ use serde_json::json;
 use wavetank::{
     Options, RenderOptions, Scenario,
     compare::{CompareOptions, Comparison, SettingDifference},
-    conditions::{self as matrix, CompareRequest, Grade, MAX_REGRESSION, MIN_SEEDS, Results},
+    conditions::{
+        self as matrix, CompareRequest, Compared, Grade, MAX_REGRESSION, MIN_SEEDS, Results, Status,
+    },
     estimate_memory,
     output_folder::{OutputFolder, WrittenFiles},
     reports::{
-        Report,
+        Report, Statistic,
+        answers::next_steps::Step,
         compare::changed_settings,
         dissemination::Curves,
         document::{Block, Document, Table, Visibility},
@@ -26,6 +29,7 @@ use crate::{
     exit::{Exit, Failure},
     interrupt, progress,
     screen::{Screen, pretty_json},
+    shell,
 };
 
 /// The column headings.
@@ -40,6 +44,8 @@ struct Outcome<'a> {
     results: Results,
     /// The largest factor by which a metric may get worse.
     limit: f64,
+    /// Whether `--max-regression` or `--fail-if-worse` was given.
+    has_checks: bool,
     /// The reason why each requested check fails.
     failures: Vec<String>,
 }
@@ -58,18 +64,24 @@ pub fn perform(
     };
     let scenarios: [Scenario; 2] = [scenario(&sides[0])?, scenario(&sides[1])?];
     let [a, b] = [scenarios[0].check()?, scenarios[1].check()?];
+    screen.problems(&a.warnings);
+    screen.problems(&b.warnings);
     let has_scenario = sides[0].has_timeline;
     let is_plain =
         args.conditions.conditions.is_empty() && args.conditions.print_condition.is_none();
     let mut names = args.conditions.names(has_scenario)?;
-    names.truncate(if has_scenario && is_plain { 1 } else { usize::MAX });
+    names.truncate(if has_scenario && is_plain && !a.plan.timeline.is_empty() {
+        1
+    } else {
+        usize::MAX
+    });
     let (first_seed, seeds) = match args.seeds.map(|seeds| seeds.resolve(a.plan.seed)) {
         Some((first, count)) => (first, Some(count as usize)),
         None => (a.plan.seed, None),
     };
-    if args.max_regression.is_some() && seeds.is_some_and(|count| count < MIN_SEEDS) {
+    if seeds.is_some_and(|count| count < MIN_SEEDS) {
         return Err(Failure::Usage(format!(
-            "`--max-regression` needs at least {MIN_SEEDS} seeds to confirm a regression; omit `--seeds`"
+            "this comparison needs at least {MIN_SEEDS} seeds to confirm a change; omit `--seeds`"
         )));
     }
     let request = CompareRequest {
@@ -95,13 +107,19 @@ pub fn perform(
         |i: usize| bar(request.conditions[i].label, i as f64 / request.conditions.len() as f64);
     let compared = matrix::compare(&request, options, &show);
     drop(bar);
-    let Some((results, reports)) = compared? else {
+    let Some(Compared { results, reports }) = compared? else {
         screen.warning("interrupted before all conditions were compared");
         return Ok(Exit::Interrupted);
     };
+    let is_measured =
+        |wanted: &&Statistic| results.findings(0).any(|f| f.effect.change.statistic == **wanted);
+    if let Some(statistic) = args.statistics.iter().find(|wanted| !is_measured(wanted)) {
+        return Err(Failure::Usage(format!("no data for `--metric {statistic}` in any condition")));
+    }
     let outcome = Outcome {
         labels: sides.each_ref().map(|side| side.label.as_str()),
-        facts: conditions::facts(&reports[0][0].scenario),
+        facts: conditions::facts(&a.plan, &reports[0][0].scenario),
+        has_checks: args.max_regression.is_some() || !args.fail_if_worse.is_empty(),
         settings: wavetank::compare::settings(&a, &b),
         failures: failures(args, &results, &reports),
         results,
@@ -132,7 +150,7 @@ fn failures(args: &Args, results: &Results, reports: &[[Report; 2]]) -> Vec<Stri
         let early =
             early.map(|(condition, _)| format!("runs of B ended early {}", condition.phrase));
         let why = worst.map(matrix::Finding::describe).or(early);
-        failures.extend(why.map(|why| format!("--max-regression {limit}: {why}")));
+        failures.extend(why.map(|why| format!("{why} (--max-regression {limit})")));
     }
     for check in &args.fail_if_worse {
         let measured = each().filter(|(_, [a, _])| a.view(check.metric).why_no_data().is_none());
@@ -152,7 +170,7 @@ fn failures(args: &Args, results: &Results, reports: &[[Report; 2]]) -> Vec<Stri
         } else {
             Some("no data in any condition".to_owned())
         };
-        failures.extend(why.map(|why| format!("--fail-if-worse {}: {why}", check.text)));
+        failures.extend(why.map(|why| format!("{why} (--fail-if-worse {})", check.text)));
     }
     failures
 }
@@ -165,38 +183,33 @@ impl Outcome<'_> {
 
     /// Returns the tone and the conclusion, without a final period.
     fn conclusion(&self) -> (Tone, String) {
-        let costs = self.results.costs(0);
-        let gains = self.results.findings(0).filter(|found| found.effect.grade == Grade::Better);
+        let (costs, benefits) = (self.results.costs(0), self.results.benefits(0));
+        let is_small = costs.iter().all(|cost| cost.effect.change.factor() < LARGE);
         let tested = plural(self.results.conditions.len(), "condition");
-        let large = costs.iter().filter(|cost| cost.effect.grade == Grade::Excessive).count();
-        let (tone, text) = match costs.first() {
-            Some(worst) if large > 0 => (
-                Tone::Bad,
-                format!(
-                    "B has {}; the worst is {}",
-                    plural(large, "large regression"),
-                    worst.describe()
-                ),
-            ),
-            Some(worst) => {
-                let is_small = self.results.verdict(0) == Tone::Good
-                    && costs.iter().all(|cost| cost.effect.change.factor() < LARGE);
-                let tone = if is_small { Tone::Good } else { Tone::Plain };
-                (
-                    tone,
-                    format!(
-                        "no clear regression above {}x; the largest cost is {}",
-                        self.limit,
-                        worst.describe()
-                    ),
-                )
+        match (self.failures.first(), self.results.status(0)) {
+            (Some(why), _) => (Tone::Bad, format!("FAIL: {why}")),
+            _ if self.has_checks => (Tone::Good, format!("PASS: B passes all checks in {tested}")),
+            (_, Status::Failed) => (Tone::Bad, format!("B is much worse: {}", costs[0].describe())),
+            _ if costs.is_empty() && benefits.is_empty() => {
+                (Tone::Plain, format!("no clear difference in {tested}"))
             }
-            None if gains.count() > 0 => {
-                (Tone::Good, format!("B is better, with no clear cost in {tested}"))
+            (_, Status::Confirmed) if is_small && !benefits.is_empty() => {
+                (Tone::Good, format!("B is better, and has no cost of 20% or more in {tested}"))
             }
-            None => (Tone::Plain, format!("no clear difference in {tested}")),
-        };
-        (if self.failures.is_empty() { tone } else { Tone::Bad }, text)
+            _ if benefits.is_empty() => {
+                (Tone::Plain, "B has costs, and no clear benefit".to_owned())
+            }
+            _ => (Tone::Plain, "B has both benefits and costs".to_owned()),
+        }
+    }
+
+    /// Returns the lists below the table, with their headings.
+    fn lists(&self) -> [(&'static str, Vec<String>); 3] {
+        [
+            ("Benefits of B", conditions::benefits(&self.results, 0)),
+            ("Costs of B", conditions::costs(&self.results, 0)),
+            ("Other failed checks", self.failures.iter().skip(1).cloned().collect()),
+        ]
     }
 
     fn text(&self, options: &RenderOptions) -> String {
@@ -207,10 +220,13 @@ impl Outcome<'_> {
         page.paragraph(0, style::NONE, &self.facts.join(", "));
         conditions::add_table(&mut page, &self.table(options.full), self.limit);
         page.line("");
+        for (heading, items) in self.lists().iter().filter(|list| !list.1.is_empty()) {
+            page.line(&format!("{heading}:"));
+            items.iter().for_each(|item| page.paragraph(2, style::NONE, &format!("- {item}")));
+        }
         page.paragraph(0, style::NONE, &self.results.tested());
         let report = options.pictures("compare.html");
         page.paragraph(0, style::FAINT, &format!("All metrics: --full. Report: {report}"));
-        self.failures.iter().for_each(|why| page.paragraph(0, style::RED, &format!("✗ {why}")));
         let (tone, conclusion) = self.conclusion();
         page.verdict(tone, &conclusion);
         page.out
@@ -219,27 +235,26 @@ impl Outcome<'_> {
     /// Builds the report. With `all`, it also has the metrics that do not change.
     fn document(&self, all: bool) -> Document {
         let (tone, verdict) = self.conclusion();
+        let sides = NAMES.iter().zip(self.labels).map(|(name, label)| format!("{name}: {label}"));
         let mut document = Document {
             title: format!("{} vs. {}", self.labels[1], self.labels[0]),
             tone,
             verdict,
-            facts: self.facts.clone(),
+            facts: sides.chain(self.facts.clone()).collect(),
             origin: vec![("wavetank", env!("CARGO_PKG_VERSION").to_owned())],
             file: "compare.json",
             sections: Vec::new(),
         };
+        for (heading, items) in self.lists() {
+            document.add(Visibility::NotInText, heading, vec![Block::Notes(items)]);
+        }
         let table = self.table(false);
-        let notes = vec![Results::legend(&table, self.limit), self.results.tested()];
-        document.add(
-            Visibility::NotInText,
-            "Failed checks",
-            vec![Block::Notes(self.failures.clone())],
-        );
-        document.add(
-            Visibility::NotInText,
-            scorecard::TITLE,
-            vec![Block::Table(table), Block::Notes(notes)],
-        );
+        let notes = [Results::legend(&table, self.limit), vec![self.results.tested()]].concat();
+        let blocks = vec![Block::Table(table), Block::Notes(notes)];
+        document.add(Visibility::NotInText, scorecard::TITLE, blocks);
+        let command = shell::command_without(&shell::OUTPUT_OPTIONS);
+        let blocks = Block::step(&Step { why: "Reproduce:".to_owned(), command });
+        document.add(Visibility::NotInText, "", blocks);
         if all {
             document.add(Visibility::Folded, "All metrics", vec![Block::Table(self.table(true))]);
         }
@@ -274,7 +289,9 @@ impl Outcome<'_> {
         first: &[Report; 2],
         png: bool,
     ) -> Result<WrittenFiles, Failure> {
-        let curves = Curves::new(NAMES.map(str::to_owned).into_iter().zip(first));
+        let curves = Curves::new(
+            [0, 1].map(|i| format!("{}: {}", NAMES[i], self.labels[i])).into_iter().zip(first),
+        );
         let plots: Vec<Plot> = curves.iter().map(Curves::plot).collect();
         let mut results = output.results();
         results.put("compare.html", self.document(true).html(&plots, &self.json()).as_bytes())?;

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 use wavetank::{
     RenderOptions,
-    conditions::{Condition, Grade, Results},
+    conditions::{Condition, Results},
     config_files::Exported,
     output_folder::{OutputFolder, WrittenFiles},
     reports::{
@@ -30,6 +30,10 @@ use crate::{conditions, exit::Failure, screen::pretty_json};
 /// The result of a search, ready to be shown.
 pub struct Answer<'a> {
     pub tuned: &'a TuneResult,
+    /// The name of the scenario, the configuration file or the preset.
+    pub name: &'a str,
+    /// The size and the packet loss of the cluster.
+    pub cluster: Vec<String>,
     /// The limit on regressions of guarded metrics, as a factor.
     pub max_regression: f64,
     /// Each option in the product's syntax.
@@ -65,6 +69,10 @@ impl Answer<'_> {
     /// Returns the table of thresholds, each with its value and verdict per column.
     fn thresholds(&self) -> Table {
         let choices = self.choices();
+        let place = |result: &ThresholdResult| {
+            let is_standard = self.tuned.results.conditions[0].name != Condition::SCENARIO.name;
+            if is_standard { format!(" [{}]", result.condition) } else { String::new() }
+        };
         let row = |(i, first): (usize, &ThresholdResult)| {
             let cells = choices.iter().map(|choice| {
                 let result = &choice.evaluation.threshold_results[i];
@@ -75,7 +83,7 @@ impl Answer<'_> {
                 };
                 Cell::new(format!("{} {mark}", actual(result)), tone)
             });
-            [Cell::from(threshold_text(first))].into_iter().chain(cells).collect()
+            [Cell::from(threshold_text(first) + &place(first))].into_iter().chain(cells).collect()
         };
         let results = &self.tuned.current.evaluation.threshold_results;
         let mut rows: Vec<Vec<Cell>> = results.iter().enumerate().map(row).collect();
@@ -84,29 +92,34 @@ impl Answer<'_> {
             rows.push([Cell::from("Seeds")].into_iter().chain(seeds).collect());
         }
         let names = choices.iter().map(|choice| format!(">{}", choice.name));
-        let condition = self.tuned.results.conditions.get(self.tuned.threshold_condition);
-        let heading = format!("Thresholds {}", condition.map_or("", |condition| condition.phrase));
+        let heading = "Thresholds".to_owned();
         Table { head: [heading].into_iter().chain(names).collect(), rows, more: 0 }
     }
 
     /// Returns a headline with what the option at an index gains, and a list of what it costs.
     fn headline_and_costs(&self, index: usize) -> (String, Vec<String>) {
         let (option, results) = (&self.tuned.options[index], &self.tuned.results);
-        let gain = option.gain.filter(|gain| gain.factor() < 1.0).zip(option.goal.as_ref());
-        let gain = gain.map(|(gain, goal)| {
-            let condition = results.conditions.get(goal.condition).filter(|_| goal.condition > 0);
-            let phrase = condition.map(|condition| format!(" {}", condition.phrase));
-            gain.describe() + &phrase.unwrap_or_default()
+        // A repair has no goal.
+        let goal = option.gain.filter(|gain| gain.factor() < 1.0);
+        let mut found = results.findings(index).filter(|found| Some(found.effect.change) == goal);
+        let found = if option.goal.is_some() {
+            found.next()
+        } else {
+            results.benefits(index).first().copied()
+        };
+        let gain = found.map(|found| {
+            let is_first = found.condition.name == results.conditions[0].name;
+            let phrase =
+                if is_first { String::new() } else { format!(" {}", found.condition.phrase) };
+            found.effect.change.describe() + &phrase
         });
         let failed = option.evaluation.threshold_results.iter().find(|result| !result.passed);
         let failed = failed.map(|failed| format!("fails {}", threshold_text(failed)));
         let gain = failed.or(gain).unwrap_or_else(|| "passes the thresholds".to_owned());
         let costs = conditions::costs(results, index);
-        let is_excused = results.findings(index).any(|found| found.effect.grade == Grade::Excused);
-        let rest = match results.verdict(index) {
+        let rest = match results.status(index) {
             _ if costs.is_empty() => "No clear cost.",
-            Tone::Bad => "Not recommended:",
-            _ if is_excused => "Costs, of which the large ones match the defaults:",
+            Status::Failed => "Not recommended:",
             _ => "Costs:",
         };
         (format!("{}: {gain}. {rest}", option.name), costs)
@@ -121,6 +134,10 @@ impl Answer<'_> {
     /// Returns the notes below the options: rate bounds, range limits and budgets.
     fn notes(&self) -> Vec<String> {
         let (tuned, mut notes) = (self.tuned, Vec::new());
+        if tuned.recommended().any(|option| option.goal.is_none()) {
+            let text = "The repair restores defaults that are far better than your values. Apply it, and then tune again.";
+            notes.push(text.to_owned());
+        }
         let results = tuned.answer().into_iter().flat_map(|c| &c.evaluation.threshold_results);
         notes.extend(results.filter_map(|result| {
             let rate = result.event_rate?;
@@ -212,7 +229,7 @@ impl Answer<'_> {
                 format!("the closest has {} for {}{why}", actual(worst), threshold_text(worst))
             }
             (None, None)
-                if self.closest().is_some() && self.tuned.results.verdict(0) == Tone::Bad =>
+                if self.closest().is_some() && self.tuned.results.status(0) == Status::Failed =>
             {
                 "the closest meets the thresholds, but exceeds --max-regression".to_owned()
             }
@@ -224,8 +241,7 @@ impl Answer<'_> {
     /// Returns the facts for the heading.
     fn facts(&self) -> Vec<String> {
         let runs = plural(brief(self.tuned.runs as f64, Unit::Count), "run");
-        [conditions::facts(&self.tuned.scenario), vec![plural(self.tuned.tried, "candidate"), runs]]
-            .concat()
+        [self.cluster.clone(), vec![plural(self.tuned.tried, "candidate"), runs]].concat()
     }
 
     /// Renders the terminal summary. With `full`, the candidates are listed first.
@@ -235,7 +251,7 @@ impl Answer<'_> {
             page.out += &self.candidates().text(page.width, page.color);
             page.line("");
         }
-        let title = format!("{}: {}", self.tuned.scenario.name, self.facts().join(", "));
+        let title = format!("{}: {}", self.name, self.facts().join(", "));
         page.paragraph(0, style::BOLD, &title);
         conditions::add_table(&mut page, &self.table(options.full), self.max_regression);
         if !self.tuned.current.evaluation.threshold_results.is_empty() {
@@ -244,7 +260,7 @@ impl Answer<'_> {
         }
         for (i, option) in self.tuned.options.iter().enumerate() {
             let ((mark, code), (headline, costs)) =
-                (tone(option).mark(), self.headline_and_costs(i));
+                (option.status.tone().mark(), self.headline_and_costs(i));
             page.line("");
             page.paragraph(0, code, &format!("{mark} {headline}"));
             costs.iter().for_each(|cost| page.paragraph(2, style::NONE, &format!("- {cost}")));
@@ -269,7 +285,7 @@ impl Answer<'_> {
     pub fn document(&self) -> Document {
         let (tone, verdict) = self.conclusion();
         let mut document = Document {
-            title: self.tuned.scenario.name.clone(),
+            title: self.name.to_owned(),
             tone,
             verdict,
             facts: self.facts(),
@@ -278,12 +294,14 @@ impl Answer<'_> {
             sections: Vec::new(),
         };
         let table = self.table(false);
-        let notes = vec![Results::legend(&table, self.max_regression), self.tuned.results.tested()];
+        let notes =
+            [Results::legend(&table, self.max_regression), vec![self.tuned.results.tested()]]
+                .concat();
         let blocks = vec![Block::Table(table), Block::Notes(notes)];
         document.add(Visibility::NotInText, scorecard::TITLE, blocks);
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(self.thresholds())]);
         let options = self.tuned.options.iter().enumerate().flat_map(|(i, option)| {
-            let (mark, _) = self::tone(option).mark();
+            let (mark, _) = option.status.tone().mark();
             let text = format!("{mark} {}", self.describe(i));
             let snippet = Some(&self.snippets[i].text).filter(|_| option.status != Status::Failed);
             [Block::Text(text), Block::Code(self.extension, snippet.cloned().unwrap_or_default())]
@@ -310,7 +328,8 @@ impl Answer<'_> {
                 [Cell::passed(Some(candidate.passed)), settings_text(&candidate.changes).into()];
             values.chain(ends).collect()
         });
-        let head = self.tuned.goals.iter().map(|goal| format!(">{}", goal.name));
+        let head =
+            self.tuned.goals.iter().map(|goal| format!(">{}", scorecard::label(&goal.statistic)));
         let head = head.chain([">passes", "settings"].map(str::to_owned)).collect();
         Table { head, rows: rows.collect(), more: 0 }
     }
@@ -416,18 +435,9 @@ impl Answer<'_> {
     }
 }
 
-/// Returns the tone of an option's mark.
-fn tone(option: &Choice) -> Tone {
-    match option.status {
-        Status::Confirmed => Tone::Good,
-        Status::Unconfirmed => Tone::Plain,
-        Status::Failed => Tone::Bad,
-    }
-}
-
-/// Strips the `cluster.config.` prefix from a key.
+/// Strips the `cluster.config.` or `cluster.groups.` prefix from a key.
 pub fn short_key(key: &str) -> &str {
-    key.strip_prefix("cluster.config.").unwrap_or(key)
+    key.strip_prefix("cluster.config.").or(key.strip_prefix("cluster.groups.")).unwrap_or(key)
 }
 
 /// Formats settings as `gossip_interval 100ms, retransmit_mult 3`.

@@ -48,14 +48,16 @@ const SEARCH_TIME_SHARE: f64 = 0.6;
 /// Find faster, cheaper or more tolerant gossip settings
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Prints up to three options (faster, cheaper, more tolerant) or one per --goal.
+Prints up to three options (faster, cheaper, more tolerant) or one per --goal,
+or a repair if a setting is far worse than its default.
 With --require and no --goal, it looks for the lowest bandwidth. Without --vary,
 it searches the product's settings that affect the goal.
 
 Every option is tested in your scenario, if you give one, and under the standard
 conditions, such as brief outages, overload and a partition. A recommended
-option meets all thresholds, and makes no metric worse than --max-regression
-allows in any condition. To resume a search, rerun it with the same --out.
+option meets all thresholds, and in no condition makes a metric worse than
+--max-regression allows. Only a repair may cost more, up to what the defaults
+cost. To resume a search, rerun it with the same --out.
 
 Examples:
   wavetank tune --preset consul-lan --nodes 500 --loss 1%
@@ -152,7 +154,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     warnings.0.retain(|warning| args.scenario.is_some() || !needs_events(&warning.message));
     screen.problems(&warnings);
     let target = target(args, imported.as_ref(), &checked);
-    let knobs = knobs(args, target, &base, screen)?;
+    let knobs = match knobs(args, target, &base, screen) {
+        // A product without settings to search still has conditions.
+        Err(_) if args.conditions.print_condition.is_some() && args.vary.is_empty() => Vec::new(),
+        knobs => knobs?,
+    };
     let request = TuneRequest {
         base,
         knobs,
@@ -200,6 +206,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let snippets = tuned.options.iter().map(|o| configuration(target, &request, &o.changes, None));
     let mut answer = Answer {
         tuned: &tuned,
+        name: &checked.plan.name,
+        cluster: conditions::facts(&checked.plan, &tuned.current.report.scenario),
         max_regression: args.max_regression,
         snippets: snippets.collect::<Result<_, _>>()?,
         configuration: None,
@@ -212,8 +220,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         };
         let mut header =
             export::header_lines(Some(&why), &shell::command_without(&shell::OUTPUT_OPTIONS));
-        // Services, resolvers and locks are configured outside of the exported file.
-        let sections = ["services.", "dns.", "locks."];
+        // Services, resolvers, locks and groups are configured outside of the exported file.
+        let sections = ["services.", "dns.", "locks.", "cluster.groups."];
         let others = best.changes.iter().filter(|c| sections.iter().any(|s| c.0.starts_with(s)));
         header.extend(others.map(|(key, value)| format!("Not set by this file: {key} = {value}")));
         let changed =
@@ -225,7 +233,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let exported = configuration(target, &request, &best.changes, Some(remarks))?;
         exported.notes.iter().for_each(|note| screen.note(note));
         answer.configuration = Some(exported.text);
-    } else if args.format == Format::Config {
+    } else if args.format == Format::Config && !stopped {
         screen.warning("no candidate passes; use --format text to see which thresholds fail");
     }
     // Write the files first so that the summary is the last output. The result is printed even if
@@ -249,13 +257,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 
 /// Loads the scenario with its current settings and all thresholds.
 fn base(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), Failure> {
-    let (mut scenario, imported) =
-        args.source.workload_or(args.scenario.as_deref(), screen, |workload| {
-            if workload.loss.is_none() {
-                screen.note("assuming no packet loss; add --loss 1% to tune for a lossy network");
-            }
-            Scenario::raw("cluster", &workload.idle_text()).set("name", workload.preset)
-        })?;
+    let (mut scenario, imported) = args.source.idle_or(args.scenario.as_deref(), screen)?;
+    if args.scenario.is_none() && args.source.loss.is_none() {
+        screen.note("assuming no packet loss; add --loss 1% to tune for a lossy network");
+    }
     if args.scenario.is_none() && args.goal.iter().any(|g| g.metric.topic == Topic::Coordinates) {
         scenario = scenario.set("cluster.coordinates", "true");
     }
@@ -329,7 +334,17 @@ fn knobs(
     screen: &Screen,
 ) -> Result<Vec<Knob>, Failure> {
     let checked = &base.check()?;
-    let ranged = |knob: &Knob| knob.clone().with_default_range(checked).map_err(Failure::Usage);
+    // A default range can reach values that conflict with another setting.
+    let valid = |mut knob: Knob| {
+        knob.values.retain(|v| {
+            base.clone().with_settings(&[(knob.path.clone(), v.clone())]).check().is_ok()
+        });
+        knob
+    };
+    let ranged = |knob: &Knob| {
+        let ranged = knob.clone().with_default_range(checked).map_err(Failure::Usage)?;
+        Ok::<_, Failure>(if knob.values.is_empty() { valid(ranged) } else { ranged })
+    };
     let mut knobs = args.vary.iter().map(ranged).collect::<Result<Vec<Knob>, Failure>>()?;
     for knob in &knobs {
         if let Some(why) = knob.values.iter().find_map(|value| refusal(target, base, knob, value)) {
@@ -350,6 +365,7 @@ fn knobs(
             Failure::Usage(format!("{why}; choose a setting with --vary, or use another --product"))
         })?;
         for knob in &mut knobs {
+            *knob = valid(knob.clone());
             let all = knob.clone();
             knob.values.retain(|value| refusal(target, base, &all, value).is_none());
         }

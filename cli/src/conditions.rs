@@ -33,8 +33,8 @@ fn names(more: &[&'static str]) -> PossibleValuesParser {
 }
 
 impl ConditionOptions {
-    /// Returns the names of the conditions to test, starting with the user's scenario if there is one.
-    /// Without `--conditions`, these are all of them.
+    /// Returns the names of the conditions to test, starting with the user's scenario if there is
+    /// one. Without `--conditions`, these are all of them.
     pub fn names(&self, has_scenario: bool) -> Result<Vec<&'static str>, Failure> {
         let given = self.print_condition.as_slice();
         let given = if given.is_empty() { &self.conditions } else { given };

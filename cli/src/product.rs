@@ -302,8 +302,8 @@ fn print_notes(imported: &Imported, screen: &Screen) {
     }
 }
 
-/// Prints a note if the files have server settings but the scenario has no servers to apply them to,
-/// and if they have services.
+/// Prints a note if the files have server settings but the scenario has no servers to apply them
+/// to, and if they have services.
 pub fn note_unused_servers(imported: &Imported, scenario: &Scenario, screen: &Screen) {
     let is_set = imported.servers.iter().any(|s| matches!(s.origin, Origin::File { .. }));
     if is_set && imported.server_changes(scenario.text()).is_empty() {
@@ -321,7 +321,8 @@ pub fn note_unused_servers(imported: &Imported, scenario: &Scenario, screen: &Sc
     }
 }
 
-/// Returns the cluster size: `--nodes` if given, or else the imported size, whose source is printed.
+/// Returns the cluster size: `--nodes` if given, or else the imported size, whose source is
+/// printed.
 pub fn cluster_size(imported: &Imported, nodes: Option<u32>, screen: &Screen) -> u32 {
     nodes.unwrap_or_else(|| {
         screen.note(&format!("{}; use `--nodes` to change the size", imported.describe_nodes()));

@@ -1,7 +1,7 @@
 //! Compares settings with a baseline under several conditions, and guards against regressions.
 //!
-//! [`Effect::all`] grades each metric of one condition. [`Results`] holds the rows of all conditions,
-//! and renders those that change as a table. `tune` and `compare` share both.
+//! [`Effect::all`] grades each metric of one condition. [`Results`] holds the rows of all
+//! conditions, and renders those that change as a table. `tune` and `compare` share both.
 
 use std::cmp::Reverse;
 
@@ -49,7 +49,8 @@ pub enum Grade {
     Worse,
     /// The metric gets much worse, but no worse than with the product's defaults.
     Excused,
-    /// There may be a regression beyond the limit or a worse problem, but the runs are too few to tell.
+    /// There may be a regression beyond the limit or a worse problem, but the runs are too few to
+    /// tell.
     Unclear,
     /// The metric gets worse than the guard allows.
     Excessive,
@@ -301,7 +302,8 @@ impl Results {
             let is_later = condition.name != self.conditions[0].name;
             (!(is_time || metric.is_problem()), is_later, effect.change.factor().to_bits())
         };
-        // Slower settings have longer deadlines, so they can pass a health check without being better.
+        // Slower settings have longer deadlines, so they can pass a health check without being
+        // better.
         let test = |e: &Effect| e.grade == Grade::Better && !e.change.statistic.metric.is_check();
         self.by_topic(alternative, test, rank)
     }
@@ -398,7 +400,8 @@ impl Results {
         shown
     }
 
-    /// Returns whether a row is a convergence time that says the same as the failure detection time.
+    /// Returns whether a row is a convergence time that says the same as the failure detection
+    /// time.
     fn repeats_detection(&self, place: Place) -> bool {
         let row = self.row(place);
         let is_same = |other: &Row| {

@@ -255,9 +255,9 @@ impl Change {
 
     /// Returns how many times worse the metric became. A factor below 1 is an improvement.
     ///
-    /// "Never" and a loss of data are infinitely worse. Going from no events, or from no data, to `n`
-    /// counts as a factor of `n + 1`. If both values are "never", the fractions of missing samples
-    /// are compared.
+    /// "Never" and a loss of data are infinitely worse. Going from no events, or from no data, to
+    /// `n` counts as a factor of `n + 1`. If both values are "never", the fractions of missing
+    /// samples are compared.
     pub fn factor(&self) -> f64 {
         let [a, b] = self.values.map(|value| value.unwrap_or(f64::INFINITY));
         if self.is_new_problem {

@@ -366,7 +366,8 @@ impl Scale<'_> {
                     }
                     _ => detection(cluster),
                 },
-                // The time for which nodes gossip an update, but too short for a suspicion to expire.
+                // The time for which nodes gossip an update, but too short for a suspicion to
+                // expire.
                 "gossip" => slowest(cluster, |c| 5 * c.gossip_interval)
                     .min(detection(cluster) / 3)
                     .max(SECOND),

@@ -76,8 +76,8 @@ pub struct Workload<'a> {
 }
 
 impl Workload<'_> {
-    /// Returns a scenario with only the updates as YAML. It lasts until push/pull syncs have reached
-    /// the nodes that gossip missed.
+    /// Returns a scenario with only the updates as YAML. It lasts until push/pull syncs have
+    /// reached the nodes that gossip missed.
     pub fn dissemination_text(&self) -> String {
         let (text, at) = self.messages();
         let repair = self.config.push_pull_interval * push_pull_scale(self.nodes) / 1_000_000;

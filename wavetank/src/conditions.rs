@@ -1,8 +1,8 @@
 //! Runs several settings under the standard conditions, with the same seeds.
 //!
 //! Each condition starts with as many seeds as a fixed amount of simulated work pays for. It gets
-//! more while a large regression is unclear. Work is counted in effects (`Outcome::effects`), so the
-//! result does not depend on the machine.
+//! more while a large regression is unclear. Work is counted in effects (`Outcome::effects`), so
+//! the result does not depend on the machine.
 
 use std::{collections::BTreeMap, rc::Rc};
 
@@ -41,14 +41,14 @@ const MAX_SEEDS: usize = 32;
 const WORK: u64 = 6_000_000;
 /// How many times as many seeds a condition may get while a regression is unclear.
 const MAX_EXTENSION: usize = 4;
-/// Settings are poor if they are this many times worse than the guard would allow after the defaults.
-/// The margin keeps an option that has just passed the guard from being repaired.
+/// Settings are poor if they are this many times worse than the guard would allow after the
+/// defaults. The margin keeps an option that has just passed the guard from being repaired.
 const POOR_MARGIN: f64 = 1.25;
 /// The metrics that a comparison always shows in its first condition.
 const ALWAYS_SHOWN: [&Metric; 3] =
     [&metrics::DETECTION_ALL, &metrics::DISSEMINATION_T100, &metrics::BANDWIDTH_NODE];
-/// A search run is aborted once its effects exceed this multiple of the busiest run with the current
-/// settings.
+/// A search run is aborted once its effects exceed this multiple of the busiest run with the
+/// current settings.
 const MAX_EFFECTS_FACTOR: u64 = 10;
 
 /// Returns the named conditions, scaled to `current` and long enough for all `others`.
@@ -111,11 +111,11 @@ pub struct Compared {
     pub reports: Vec<[Report; 2]>,
 }
 
-/// Compares two scenarios under each condition. Returns `None` after an interrupt. `progress` receives
-/// the index of each condition as it starts.
+/// Compares two scenarios under each condition. Returns `None` after an interrupt. `progress`
+/// receives the index of each condition as it starts.
 ///
-/// If B changes settings that are far worse in A than their defaults, it may cost what those defaults
-/// cost. That never excuses a problem.
+/// If B changes settings that are far worse in A than their defaults, it may cost what those
+/// defaults cost. That never excuses a problem.
 ///
 /// # Errors
 ///
@@ -218,7 +218,8 @@ pub(crate) struct Rule<'a> {
 pub(crate) struct Excuse {
     /// The variant with the defaults.
     pub defaults: usize,
-    /// Whether this applies to problems in the standard conditions. It never does in the user's scenario.
+    /// Whether this applies to problems in the standard conditions. It never does in the user's
+    /// scenario.
     pub covers_problems: bool,
 }
 
@@ -374,8 +375,8 @@ impl<'a> Matrix<'a> {
         Ok(count.max(own.map_or(0, |checked| checked.plan.seeds as usize)))
     }
 
-    /// Returns whether a variant is far worse than the one with the defaults: in a problem, in a median
-    /// time, or in a tail without stress.
+    /// Returns whether a variant is far worse than the one with the defaults: in a problem, in a
+    /// median time, or in a tail without stress.
     pub fn is_poor(&mut self, variant: usize, defaults: usize, limit: f64) -> Result<bool, Halt> {
         let guard = Guard { limit: POOR_MARGIN * limit, exempt: &[] };
         for condition in 0..self.conditions.len() {
@@ -410,7 +411,8 @@ impl<'a> Matrix<'a> {
         Ok(results.rows.iter().map(|row| row.effects[0]).collect())
     }
 
-    /// Grades a variant in a condition, and doubles the seeds until no large regression is in doubt.
+    /// Grades a variant in a condition, and doubles the seeds until no large regression is in
+    /// doubt.
     pub fn settle(
         &mut self,
         variant: usize,

@@ -164,6 +164,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 
 fn junit(name: &str, result: &FuzzResult, scenario: &str) -> String {
     let checks = result.checks.iter().enumerate();
+    // A check that an earlier failure kept from running has not passed.
+    let checks = checks.filter(|(i, check)| check.has_data() || result.problem(*i).is_some());
     let checks = checks.map(|(i, check)| (check.name.clone(), result.problem(i)));
     junit_checks(&format!("{name}.fuzz"), &checks.collect::<Vec<_>>(), scenario)
 }
@@ -186,7 +188,7 @@ fn text(plan: &Plan, ignored: usize, result: &FuzzResult, out: &Path, screen: &S
             None if check.has_data() => {
                 (style::NONE, format!("✓ {} ({})", check.name, data(check)))
             }
-            None => (style::FAINT, format!("· {}: no data yet", check.name)),
+            None => (style::FAINT, format!("· {}: not checked", check.name)),
         };
         page.paragraph(2, code, &text);
     }

@@ -28,8 +28,8 @@ const OF_VIEWS: [&Metric; 6] = [
     &metrics::ENDPOINTS_CHECK,
 ];
 
-/// Returns one row for each kind of problem, worst first. A row replaces the result in `others` that
-/// counts the same problem, and keeps its cases and details.
+/// Returns one row for each kind of problem, worst first. A row replaces the result in `others`
+/// that counts the same problem, and keeps its cases and details.
 pub(super) fn all<'a>(report: &'a Report, others: &mut Vec<Answer<'a>>) -> Vec<Answer<'a>> {
     let row = |kind: ProblemKind<'a>| {
         let is_same = |other: &Answer<'_>| other.is_about(kind.metric) && other.concern.is_some();

@@ -114,7 +114,8 @@ pub struct Comparison {
     /// The problems that cannot be tested, because only one side has data.
     #[serde(skip)]
     one_sided: Vec<Change>,
-    /// The problems, symptoms and warnings of B that have no counterpart in A, such as `3 WAN false positives`.
+    /// The problems, symptoms and warnings of B that have no counterpart in A, such as `3 WAN false
+    /// positives`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub new_problems: Vec<String>,
     /// Whether runs of either side are missing or ended early.

@@ -74,7 +74,8 @@ impl StatisticComparison {
 }
 
 /// Returns the tone and the conclusion, without a final period. It names the worst problem that
-/// regressed or else the largest regression, and then the largest improvement, preferring a confirmed one.
+/// regressed or else the largest regression, and then the largest improvement, preferring a
+/// confirmed one.
 pub(super) fn conclusion(c: &Comparison) -> (Tone, String) {
     let mut rows = c.rows();
     rows.sort_by(|a, b| b.change().factor().total_cmp(&a.change().factor()));
@@ -169,7 +170,8 @@ fn subject(c: &Comparison) -> String {
     }
 }
 
-/// Returns the name and both values of each setting that differs for another reason than the presets.
+/// Returns the name and both values of each setting that differs for another reason than the
+/// presets.
 pub fn changed_settings(settings: &[SettingDifference]) -> Vec<Vec<String>> {
     let settings: Vec<&SettingDifference> = settings.iter().filter(|s| !s.from_preset).collect();
     let paths: Vec<String> = settings.iter().map(|s| s.key.clone()).collect();

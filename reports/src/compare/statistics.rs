@@ -102,8 +102,8 @@ pub(super) fn requested_statistics(
     statistics
 }
 
-/// Returns the problems, symptoms and warnings of B that cannot be tested, because A has no data for
-/// their metric or because they have no metric.
+/// Returns the problems, symptoms and warnings of B that cannot be tested, because A has no data
+/// for their metric or because they have no metric.
 pub(super) fn new_problems(a: &Report, b: &Report) -> Vec<String> {
     let mut found = answers::all(b);
     found.retain(|answer| {

@@ -99,9 +99,9 @@ pub(super) fn test(sides: &Sides<'_>, statistic: &Statistic) -> Option<TestResul
     })
 }
 
-/// Tests whether a trend moves in a direction, by the ratio of each pair of runs. On few seeds, this
-/// has more power than a test of the pooled percentile. Returns the p-value, or `None` if a run has no
-/// positive, finite value.
+/// Tests whether a trend moves in a direction, by the ratio of each pair of runs. On few seeds,
+/// this has more power than a test of the pooled percentile. Returns the p-value, or `None` if a
+/// run has no positive, finite value.
 pub(super) fn by_ratios(sides: &Sides<'_>, statistic: &Statistic, direction: f64) -> Option<f64> {
     let log = |run: &&Run| {
         let log = libm::log(statistic.value_in_run(run)?);

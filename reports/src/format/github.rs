@@ -69,8 +69,8 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     out
 }
 
-/// Renders errors and warnings as annotations with a title, followed by a summary. Those that GitHub
-/// would drop become plain lines.
+/// Renders errors and warnings as annotations with a title, followed by a summary. Those that
+/// GitHub would drop become plain lines.
 pub fn annotations(
     title: &str,
     errors: Vec<String>,

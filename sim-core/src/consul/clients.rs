@@ -1,8 +1,8 @@
 //! The check of every client's access to the servers, and the write metrics that follow from it.
 //!
-//! The true state decides whether a client could write. A few *writers* also try, which reveals what
-//! the state does not show, such as a call that hangs on a crashed host. A [`Writer`] is a role that
-//! passes to another client when its process stops, and its unanswered writes go with it.
+//! The true state decides whether a client could write. A few *writers* also try, which reveals
+//! what the state does not show, such as a call that hangs on a crashed host. A [`Writer`] is a
+//! role that passes to another client when its process stops, and its unanswered writes go with it.
 //!
 //! A client's time is accounted for only when something changes for it. All clients of a datacenter
 //! are visited only when its gateways or the network change.
@@ -274,7 +274,8 @@ impl Clients {
     pub fn update(&mut self, state: State<'_>, home: usize, slot: Slot) {
         let is_counted = |client: &&Client| client.state != AgentState::Down || client.is_last;
         let Some(client) = self.client(slot).filter(is_counted) else { return };
-        // A server handles its own writes, and a Nomad client learns of servers from its heartbeats.
+        // A server handles its own writes, and a Nomad client learns of servers from its
+        // heartbeats.
         let knows = |address: AddressId| match state.runtime.program(slot) {
             Some(agent) => agent.raft().is_none() && agent.knows(address),
             None => client.known.iter().any(|server| server.address == address),

@@ -350,8 +350,8 @@ impl ListChecks {
         if earliest == NEVER { since } else { earliest }
     }
 
-    /// Returns the nodes outside the main part of a cluster, and why they are. Paused nodes and nodes
-    /// that are still in their first join belong to no part, unless they are partitioned.
+    /// Returns the nodes outside the main part of a cluster, and why they are. Paused nodes and
+    /// nodes that are still in their first join belong to no part, unless they are partitioned.
     fn find_split(&self, truth: Truth<'_>, home: u16, at: Time) -> Option<Split> {
         let Truth { cluster, convergence, reach, .. } = truth;
         let is_settled = |slot: Slot| {

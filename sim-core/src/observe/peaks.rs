@@ -1,7 +1,8 @@
 //! Finds the second in which the cluster sends the most traffic per running node.
 //!
 //! The windows are the whole seconds of the run, whatever its duration. A second's traffic is
-//! divided by the most nodes that ran at once in it, so that a mass crash does not look like a peak.
+//! divided by the most nodes that ran at once in it, so that a mass crash does not look like a
+//! peak.
 
 use wavetank_protocol::{Time, time::SECOND};
 

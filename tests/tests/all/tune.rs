@@ -105,6 +105,16 @@ fn poor_settings_are_repaired_although_the_defaults_send_more() {
     assert!(tuned.results.costs(0).iter().any(|cost| cost.effect.grade == Grade::Excused));
 }
 
+#[test]
+fn each_threshold_is_evaluated_in_the_condition_that_is_meant_for_it() {
+    let cluster = "{nodes: 6}\nthresholds: {dissemination.t100: med < 2s, heal: med < 100s}";
+    let tuned = standard(cluster, "gossip_nodes=3", "bandwidth.node:avg", &["normal", "partition"]);
+    let results = tuned.current.evaluation.threshold_results.iter();
+    let results: Vec<_> =
+        results.map(|result| (result.condition.as_str(), result.passed)).collect();
+    assert_eq!(results, [("normal", true), ("partition", true)]);
+}
+
 /// The limit is far from the current settings, and reaching it needs a shorter `probe_timeout` too.
 #[test]
 fn distant_settings_that_pass_are_found_and_hold_on_other_seeds() {

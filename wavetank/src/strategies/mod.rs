@@ -132,7 +132,8 @@ pub fn scenarios() -> impl Strategy<Value = Scenario> {
 }
 
 /// Generates scenarios for your own clusters, with up to four faults of the given kinds. All
-/// faults end within 20s: `scenarios_on(Just(Cluster::new("{preset: consul-lan, nodes: 5}")), &[Fault::Loss])`.
+/// faults end within 20s: `scenarios_on(Just(Cluster::new("{preset: consul-lan, nodes: 5}")),
+/// &[Fault::Loss])`.
 pub fn scenarios_on<C: Strategy<Value = Cluster>>(
     clusters: C,
     kinds: &[Fault],

@@ -43,9 +43,9 @@ impl Column {
 }
 
 impl Search<'_> {
-    /// Runs the search. Returns a repair, the options that clearly pass the guard, the other options,
-    /// and the settings that fail. A repair that clearly passes is the only column, because any other
-    /// option would keep the poor settings.
+    /// Runs the search. Returns a repair, the options that clearly pass the guard, the other
+    /// options, and the settings that fail. A repair that clearly passes is the only column,
+    /// because any other option would keep the poor settings.
     pub fn find_columns(&mut self) -> Result<Vec<Column>, Halt> {
         let needs_change = self.confirm(CURRENT)? == Status::Failed;
         let repair = self.repair()?;
@@ -77,8 +77,8 @@ impl Search<'_> {
         Ok(all)
     }
 
-    /// Compares the columns with the current settings in every condition. After an interrupt, only the
-    /// finished runs of the search are used.
+    /// Compares the columns with the current settings in every condition. After an interrupt, only
+    /// the finished runs of the search are used.
     pub fn results(&mut self, columns: &[Column]) -> Result<Results, Halt> {
         let (mut conditions, count) = (Vec::new(), self.trials.matrix.conditions.len());
         for condition in 0..count {

@@ -1,8 +1,9 @@
 //! Turns the results of the search into options, on seeds that the search never used.
 //!
-//! The best of many trials owes part of its result to chance, and has seen only the cheap conditions.
-//! So each finalist must pass the guard in all conditions, or else smaller versions of it are tried. It is
-//! then rerun in growing batches until every threshold is settled or the budget is spent.
+//! The best of many trials owes part of its result to chance, and has seen only the cheap
+//! conditions. So each finalist must pass the guard in all conditions, or else smaller versions of
+//! it are tried. It is then rerun in growing batches until every threshold is settled or the budget
+//! is spent.
 
 use wavetank_reports::{Statistic, report::Run, stats::poisson};
 use wavetank_sim_core::threshold::{Aggregate, Percent, Threshold};
@@ -30,8 +31,8 @@ const MAX_SHOWN_EXCESS: f64 = 2.0;
 const EARLY_FACTOR: usize = 8;
 /// The number of fresh runs for a limit on a minimum or maximum, which any further run can break.
 const EXTREME_RUNS: usize = 300;
-/// Maximum number of runs for a zero-event threshold, as a multiple of the number needed if no event
-/// occurs.
+/// Maximum number of runs for a zero-event threshold, as a multiple of the number needed if no
+/// event occurs.
 const MAX_RUNS_FACTOR: usize = 4;
 /// Absolute maximum number of fresh runs.
 const MAX_RUNS: usize = 200_000;
@@ -88,8 +89,8 @@ pub(super) struct Found {
 }
 
 impl Search<'_> {
-    /// Returns the trial that restores the default of each poor setting, if there are any and it passes.
-    /// If the user has named goals, it must also improve one or be needed for a threshold.
+    /// Returns the trial that restores the defaults of the poor settings, or else of all settings,
+    /// if the current ones are far worse and it passes.
     ///
     /// A repair goes no further than the defaults, whose rare failures are known from practice.
     pub fn repair(&mut self) -> Result<Option<(usize, Excuse)>, Halt> {
@@ -109,28 +110,35 @@ impl Search<'_> {
                 positions[knob] = usual[knob];
             }
         }
-        let Some(repair) = self.trials.near(positions).filter(|trial| *trial != CURRENT) else {
-            return Ok(None);
-        };
-        // Two unusual settings can compensate for each other.
-        if !self.trials.matrix.is_poor(CURRENT, repair, self.rules.limit)? {
-            return Ok(None);
+        // Settings can be harmless alone and poor together, or compensate for each other.
+        let excuse = Excuse { defaults, covers_problems: true };
+        for repair in self.trials.near(positions).into_iter().chain([defaults]) {
+            if repair != CURRENT
+                && self.trials.matrix.is_poor(CURRENT, repair, self.rules.limit)?
+                && self.is_wanted(repair)?
+                && self.guard(repair, Some(excuse))? != Status::Failed
+                && self.confirm(repair)? != Status::Failed
+            {
+                return Ok(Some((repair, excuse)));
+            }
         }
+        Ok(None)
+    }
+
+    /// Returns whether a repair answers the request: there are no named goals, it improves one of
+    /// them, or the current settings fail a threshold.
+    fn is_wanted(&mut self, repair: usize) -> Result<bool, Halt> {
         let mut is_wanted =
             self.trials.request.goals.is_empty() || self.confirm(CURRENT)? == Status::Failed;
-        for stage in 0..self.rules.goals.len() {
+        for stage in (0..self.rules.goals.len()).rev() {
             self.begin(stage);
             is_wanted = is_wanted || self.fresh_gain(repair)? <= 1.0 - MIN_GAIN;
         }
-        let excuse = Excuse { defaults, covers_problems: true };
-        let passes = is_wanted
-            && self.guard(repair, Some(excuse))? != Status::Failed
-            && self.confirm(repair)? != Status::Failed;
-        Ok(passes.then_some((repair, excuse)))
+        Ok(is_wanted)
     }
 
-    /// Searches for the best option for a goal, which is confirmed if possible. There is no option if
-    /// nothing passes or the current settings are good enough.
+    /// Searches for the best option for a goal, which is confirmed if possible. There is no option
+    /// if nothing passes or the current settings are good enough.
     pub fn optimize(&mut self, stage: usize) -> Result<Found, Halt> {
         self.begin(stage);
         let needs_change = self.confirm(CURRENT)? == Status::Failed;
@@ -167,8 +175,9 @@ impl Search<'_> {
         Ok(Found { option, risky })
     }
 
-    /// Returns the best of the `waiting` trials, or else of their smaller versions, that passes the guard in all
-    /// conditions. Unless the current settings need a change, it must also improve the goal.
+    /// Returns the best of the `waiting` trials, or else of their smaller versions, that passes the
+    /// guard in all conditions. Unless the current settings need a change, it must also improve the
+    /// goal.
     fn finalist(
         &mut self,
         mut waiting: Vec<usize>,
@@ -266,8 +275,8 @@ impl Search<'_> {
         self.trials.matrix.first_count(self.condition_of(0))
     }
 
-    /// Returns the factor by which a trial changes the goal on fresh seeds. An improvement that is not
-    /// significant counts as 1.
+    /// Returns the factor by which a trial changes the goal on fresh seeds. An improvement that is
+    /// not significant counts as 1.
     fn fresh_gain(&mut self, trial: usize) -> Result<f64, Halt> {
         let &Goal { statistic, condition, .. } = self.goal();
         let effects = self.trials.matrix.grade(trial, condition, self.rules.of(condition, None))?;
@@ -337,7 +346,8 @@ impl Search<'_> {
         Ok(status)
     }
 
-    /// Returns the total number of fresh runs to spend on a threshold that passes in the runs so far.
+    /// Returns the total number of fresh runs to spend on a threshold that passes in the runs so
+    /// far.
     fn runs_for(&self, result: &ThresholdResult, done: &[Run], is_early: bool) -> usize {
         let (budget, runs) = (self.trials.request.budget, done.len());
         if result.event_rate.is_some() {
@@ -369,8 +379,8 @@ fn one_run_rate(runs: &[Run]) -> f64 {
     RUNS_MARGIN * poisson::interval(0).1 * runs.len() as f64 / exposure
 }
 
-/// Returns the rate that a zero-event threshold allows, given the runs of the current settings. Fails
-/// if the requested rate needs too many runs.
+/// Returns the rate that a zero-event threshold allows, given the runs of the current settings.
+/// Fails if the requested rate needs too many runs.
 pub(super) fn event_rate(
     request: &TuneRequest,
     zero: &Threshold,

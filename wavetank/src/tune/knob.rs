@@ -25,7 +25,8 @@ impl Knob {
     /// ```
     /// use wavetank::tune::Knob;
     /// let knob = Knob::parse("cluster.config.gossip_interval=100ms..500ms").unwrap();
-    /// assert_eq!(knob.values, ["100ms", "125ms", "150ms", "200ms", "250ms", "300ms", "400ms", "500ms"]);
+    /// assert_eq!(knob.values, ["100ms", "125ms", "150ms", "200ms", "250ms", "300ms", "400ms",
+    /// "500ms"]);
     /// ```
     ///
     /// # Errors
@@ -102,8 +103,8 @@ impl Knob {
         current_value(&settings, &format!("cluster.config.{name}"))
     }
 
-    /// Returns the index of the value that is closest to the product's default, without passing it on
-    /// the way from the index `current`.
+    /// Returns the index of the value that is closest to the product's default, without passing it
+    /// on the way from the index `current`.
     pub(super) fn toward_default(&self, current: usize, scenario: &CheckedScenario) -> usize {
         let default = self.default_value(scenario).and_then(|value| as_number(&value));
         let (Some(default), Some(now)) = (default, self.number(current)) else { return current };
@@ -343,8 +344,8 @@ fn group_knobs(knobs: &[Knob], scenario: &CheckedScenario) -> Vec<Knob> {
     paths.flat_map(|path| Knob { path, values: Vec::new() }.with_default_range(scenario)).collect()
 }
 
-/// Returns the settings of Consul's checks, DNS cache and locks that affect a metric and are enabled
-/// in the scenario, with their default ranges.
+/// Returns the settings of Consul's checks, DNS cache and locks that affect a metric and are
+/// enabled in the scenario, with their default ranges.
 fn application_knobs(metric: &Metric, scenario: &CheckedScenario) -> Vec<Knob> {
     let [has_dns, has_locks] = [Component::Dns, Component::Locks].map(|c| metric.component == c);
     let (settings, mut knobs) = (scenario.settings(), Vec::new());

@@ -55,9 +55,9 @@ pub const MIN_GAIN: f64 = 0.05;
 /// Offset from the first search seed to the first fresh seed.
 pub const FRESH_SEED_OFFSET: u64 = 1_000_000_000;
 
-/// The options that a search without goals looks for: the name, the metrics, and parts of the names of
-/// settings that hardly affect them. Each option uses the first of its metrics that is above zero with
-/// the current settings, in the first condition that has one.
+/// The options that a search without goals looks for: the name, the metrics, and parts of the names
+/// of settings that hardly affect them. Each option uses the first of its metrics that is above
+/// zero with the current settings, in the first condition that has one.
 const STANDARD_GOALS: [(&str, &[&Metric], &[&str]); MAX_GOALS] = [
     (
         "faster",
@@ -142,7 +142,8 @@ impl TuneRequest {
         }
     }
 
-    /// Returns the conditions, scaled to the current settings and long enough for each knob's range.
+    /// Returns the conditions, scaled to the current settings and long enough for each knob's
+    /// range.
     ///
     /// # Errors
     ///
@@ -226,9 +227,10 @@ pub struct TuneResult {
     pub goals: Vec<Goal>,
     /// The current settings.
     pub current: Choice,
-    /// The alternatives. First come a repair and up to one option per goal, which passes the guard and improves
-    /// the goal by at least [`MIN_GAIN`], unless the current settings fail a threshold. The others have
-    /// [`Status::Failed`]: they gain much more but fail the guard, or they come closest to passing.
+    /// The alternatives. First come a repair and up to one option per goal, which passes the guard
+    /// and improves the goal by at least [`MIN_GAIN`], unless the current settings fail a
+    /// threshold. The others have [`Status::Failed`]: they gain much more but fail the guard, or
+    /// they come closest to passing.
     pub options: Vec<Choice>,
     /// The effects of each of the `options` in each condition.
     pub results: Results,
@@ -254,7 +256,8 @@ impl TuneResult {
         self.options.iter().filter(|option| option.status != Status::Failed)
     }
 
-    /// Returns the first recommended option, or the current settings if there is none and they pass.
+    /// Returns the first recommended option, or the current settings if there is none and they
+    /// pass.
     pub fn answer(&self) -> Option<&Choice> {
         let passes = self.current.status != Status::Failed && self.ended != EndReason::Stopped;
         self.recommended().next().or(passes.then_some(&self.current))
@@ -354,8 +357,8 @@ fn prepare(
     let has_scenario = matrix.conditions[0] == Condition::SCENARIO;
     let mut rate = request.max_event_rate;
     for threshold in thresholds {
-        // Thresholds belong to the user's scenario, if there is one. A limit on a problem is not meant
-        // for a condition that causes the problem on purpose.
+        // Thresholds belong to the user's scenario, if there is one. A limit on a problem is not
+        // meant for a condition that causes the problem on purpose.
         let metric = Some(threshold.metric).filter(|metric| !metric.is_problem());
         let lacking = |report: &Report| report.view(threshold.metric).why_no_data();
         let found =
@@ -418,8 +421,8 @@ fn prepare(
     Ok((Rules::new(goals, request.max_regression, &matrix.thresholds), rate))
 }
 
-/// Returns the first condition whose report of the current settings meets a test. The user's scenario
-/// comes first, and then the conditions that are meant for the metrics.
+/// Returns the first condition whose report of the current settings meets a test. The user's
+/// scenario comes first, and then the conditions that are meant for the metrics.
 fn find(
     request: &TuneRequest,
     matrix: &mut Matrix<'_>,
@@ -442,7 +445,8 @@ fn find(
     Ok(None)
 }
 
-/// Returns whether a report has enough of a metric for settings to improve it. A few events are not.
+/// Returns whether a report has enough of a metric for settings to improve it. A few events are
+/// not.
 fn can_improve(statistic: &Statistic, report: &Report) -> bool {
     let is_counter = statistic.metric.kind == MetricKind::Counter;
     let is_frequent =

@@ -2,8 +2,8 @@
 //! problems", JACM 8, 1961) over the values of the knobs.
 //!
 //! Each step tries every knob one stride up and down, moves to the best result, and shortens the
-//! stride if none is better. Candidates start with few seeds in the goal's condition. Only the leaders
-//! get all seeds and the other cheap conditions.
+//! stride if none is better. Candidates start with few seeds in the goal's condition. Only the
+//! leaders get all seeds and the other cheap conditions.
 
 use std::{collections::BTreeMap, rc::Rc};
 
@@ -63,7 +63,8 @@ pub(super) struct Search<'a> {
     pub statuses: BTreeMap<usize, Status>,
     /// What the fresh seeds show about the guard, by trial.
     pub verdicts: BTreeMap<usize, Status>,
-    /// The conditions in the order in which finalists are tested: those that last failed come first.
+    /// The conditions in the order in which finalists are tested: those that last failed come
+    /// first.
     pub order: Vec<usize>,
     /// The allowed rate of a zero-event threshold, per node-hour.
     pub max_event_rate: f64,
@@ -118,8 +119,8 @@ impl<'a> Search<'a> {
         &self.rules.goals[self.stage]
     }
 
-    /// Reports a step, and the fraction of the current goal's work that is done. The last part of the
-    /// whole is the table of results.
+    /// Reports a step, and the fraction of the current goal's work that is done. The last part of
+    /// the whole is the table of results.
     pub fn announce(&self, step: &str, done: f64) {
         self.announce_step(&format!("{}: {step}", self.goal().name), done);
     }
@@ -338,8 +339,8 @@ impl<'a> Search<'a> {
         cost + CHANGE_COST * self.trials.all[trial].changes.len() as f64
     }
 
-    /// Returns how far a trial exceeds the guard, and the sum of each topic's worst regression. Both
-    /// are logarithms, and cover the conditions in which the trial has run.
+    /// Returns how far a trial exceeds the guard, and the sum of each topic's worst regression.
+    /// Both are logarithms, and cover the conditions in which the trial has run.
     pub fn regressions(&mut self, trial: usize, seeds: usize) -> (f64, f64) {
         let allowed = log(1.0 + ALLOWANCE * (self.rules.limit - 1.0));
         let (mut excess, mut by_topic) = (0.0, Vec::<(Topic, f64)>::new());
@@ -483,7 +484,8 @@ fn log(factor: f64) -> f64 {
     libm::log(factor.clamp(1e-3, 1e3))
 }
 
-/// Returns whether the few seeds of a search can compare a metric. The others wait for the finalists.
+/// Returns whether the few seeds of a search can compare a metric. The others wait for the
+/// finalists.
 fn is_steady(statistic: Statistic, [a, b]: [&Report; 2], condition: usize) -> bool {
     let metric = statistic.metric;
     let is_main = scorecard::all().any(|main| main.metric == metric);

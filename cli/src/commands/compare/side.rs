@@ -45,8 +45,8 @@ enum Base {
     Scenario(Box<Scenario>),
     /// The default scenario of `wavetank run`.
     Default,
-    /// A cluster without a timeline, for the standard conditions. If either side has servers, this is
-    /// their number, and the other side gets them too.
+    /// A cluster without a timeline, for the standard conditions. If either side has servers, this
+    /// is their number, and the other side gets them too.
     Idle(Option<u32>),
 }
 

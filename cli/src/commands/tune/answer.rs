@@ -54,7 +54,8 @@ impl Answer<'_> {
         self.choices().iter().map(|choice| choice.name.as_str()).collect()
     }
 
-    /// Returns the table of the changed settings, and of the metrics that change or else `all` metrics.
+    /// Returns the table of the changed settings, and of the metrics that change or else `all`
+    /// metrics.
     fn table(&self, all: bool) -> Table {
         let choices = self.choices();
         let settings = self.tuned.knobs.iter().filter_map(|(knob, current)| {

@@ -325,8 +325,8 @@ fn target<'a>(
     }
 }
 
-/// Returns the settings to search: those of `--vary`, or else the ones that affect the goals and the
-/// requirements, with the values that the product can express.
+/// Returns the settings to search: those of `--vary`, or else the ones that affect the goals and
+/// the requirements, with the values that the product can express.
 fn knobs(
     args: &Args,
     target: Target<'_>,

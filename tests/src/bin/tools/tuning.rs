@@ -1,8 +1,9 @@
 //! `make tuning`: follows the advice of `tune`, under faults that `tune` never saw.
 //!
-//! Each recommendation runs against the current settings in random fault schedules from the generator
-//! of `fuzz`. A metric that is more than twice as bad, with confidence, must be of a kind that `tune`
-//! listed as a cost. Thresholds must hold on new seeds, and poor settings must be repaired.
+//! Each recommendation runs against the current settings in random fault schedules from the
+//! generator of `fuzz`. A metric that is more than twice as bad, with confidence, must be of a kind
+//! that `tune` listed as a cost. Thresholds must hold on new seeds, and poor settings must be
+//! repaired.
 
 use proptest::{
     strategy::{Strategy, ValueTree},

@@ -80,7 +80,16 @@ pub fn add_table(page: &mut TextPage, table: &Table, limit: f64) {
     page.line("");
     if !table.rows.is_empty() {
         page.out += &reports::conditions::text(table, page.width, page.color);
-        Results::legend(table, limit).iter().for_each(|note| page.paragraph(2, style::FAINT, note));
+        for note in Results::legend(table, limit) {
+            page.paragraph(2, style::FAINT, &note);
+        }
+    }
+}
+
+/// Adds a list of costs or benefits to a page.
+pub fn add_list(page: &mut TextPage, items: &[String]) {
+    for item in items {
+        page.paragraph(2, style::NONE, &format!("- {item}"));
     }
 }
 

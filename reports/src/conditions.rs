@@ -447,7 +447,7 @@ impl Results {
         let has = |mark| table.rows.iter().flatten().any(|cell| cell.text.ends_with(mark));
         let marks = [
             (" ✗", format!("over {limit}x worse, or a new problem")),
-            (" *", "no worse than with the defaults".to_owned()),
+            (" *", "as with the defaults".to_owned()),
             (" ?", "may be chance".to_owned()),
         ];
         let used = marks.iter().filter(|(mark, _)| has(*mark));

@@ -65,7 +65,8 @@ pub struct Args {
     #[arg(long, value_name = "PATH=VALUE", value_parser = args::setting, num_args = 1..)]
     with: Vec<(String, String)>,
     /// Use a product's or profile's default settings as A
-    #[arg(long, value_name = "NAME", value_parser = args::preset(), conflicts_with_all = ["a", "config"], hide_possible_values = true)]
+    #[arg(long, value_name = "NAME", value_parser = args::preset(), hide_possible_values = true)]
+    #[arg(conflicts_with_all = ["a", "config"])]
     preset: Option<String>,
     /// Use a product configuration as A
     #[arg(long, value_name = "FILE", conflicts_with = "a")]

@@ -155,7 +155,10 @@ fn the_servers_of_a_configuration_are_simulated_on_both_sides() {
     let shell = Shell::new();
     shell.write("old.hcl", "server = true\nperformance { raft_multiplier = 1 }\n");
     shell.write("new.hcl", "gossip_lan { gossip_nodes = 3 }\n");
-    let done = shell.run("compare old.hcl new.hcl --product consul --nodes 4 --seeds 8 --conditions leader --max-regression 2");
+    let done = shell.run(
+        "compare old.hcl new.hcl --product consul --nodes 4 --seeds 8 \
+                          --conditions leader --max-regression 2",
+    );
     assert!(
         done.code == 99 && done.out.contains("3 servers and 1 client"),
         "{}{}",
@@ -167,7 +170,8 @@ fn the_servers_of_a_configuration_are_simulated_on_both_sides() {
 #[test]
 fn replacing_poor_settings_may_cost_what_the_defaults_cost() {
     let shell = Shell::new();
-    let compare = "compare memberlist-lan --nodes 12 --set gossip_interval=2s --seeds 8 --conditions normal,burst --max-regression 2";
+    let compare = "compare memberlist-lan --nodes 12 --set gossip_interval=2s --seeds 8 \
+                   --conditions normal,burst --max-regression 2";
     for (interval, code) in [("200ms", 0), ("20ms", 99)] {
         let done = shell.run(&format!("{compare} --with gossip_interval={interval}"));
         assert_eq!(done.code, code, "{}{}", done.out, done.err);

@@ -491,7 +491,8 @@ fn server_settings_have_short_names() {
         ("run s.yaml --set raft_multipler=1", 2, "did you mean `raft_multiplier`?"),
         ("run --preset nomad --set min_quorum=3", 2, "requires a scenario with Consul or Nomad"),
         (
-            "tune s.yaml --conditions none --vary raft_multiplier --goal leader.election_time:med --format config",
+            "tune s.yaml --conditions none --vary raft_multiplier \
+             --goal leader.election_time:med --format config",
             0,
             "raft_multiplier = 1 # was 8",
         ),

@@ -322,7 +322,8 @@ fn the_shard_is_detected_from_batch_system_variables() {
 #[test]
 fn tune_locks_its_output_directory() {
     let shell = Shell::new();
-    let search = "tune small.yaml --conditions none --vary gossip_nodes=2,3 --seeds 4 --fp-rate 5 --quiet --out t";
+    let search = "tune small.yaml --conditions none --vary gossip_nodes=2,3 --seeds 4 \
+                  --fp-rate 5 --quiet --out t";
     // Runs of eight nodes have too few node-hours to rule out rarer events.
     let rare = shell.run(
         "tune small.yaml --conditions none --vary gossip_nodes=2,3 --seeds 4 --fp-rate 0.0001",

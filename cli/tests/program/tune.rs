@@ -45,7 +45,8 @@ fn settings_with_a_new_problem_never_get_a_check_mark() {
                     cluster: {nodes: 6, config: {suspicion_mult: 16, retransmit_mult: 9}}\n\
                     timeline: [{at: 1s, for: 8s, pause: node-2}, {at: 20s, crash: node-1}]\n";
     shell.write("gc.yaml", scenario);
-    let search = "tune gc.yaml --conditions none --vary suspicion_mult=4,16 --goal detection.all:med --seeds 4 --quiet";
+    let search = "tune gc.yaml --conditions none --vary suspicion_mult=4,16 \
+                  --goal detection.all:med --seeds 4 --quiet";
     for (options, wanted) in [
         ("", "✓ keep the current settings"),
         ("--max-regression off", "○ use suspicion_mult 4; remaining problem: false positives"),
@@ -83,7 +84,8 @@ fn a_preset_needs_no_other_options_and_a_setting_needs_no_range() {
 fn an_interrupted_search_prints_the_best_settings_so_far() {
     let shell = Shell::new();
     // Proving that events are so rare takes too many fresh runs to finish.
-    let search = "tune small.yaml --conditions none --vary suspicion_mult=3..6 --vary probe_interval=1s..2s --seeds 8 \
+    let search = "tune small.yaml --conditions none --vary suspicion_mult=3..6 \
+                  --vary probe_interval=1s..2s --seeds 8 \
                   --fp-rate 0.0005 --jobs 1 --out t";
     for signal in ["-INT", "-TERM"] {
         let mut child = shell.command(search).spawn().expect("the binary");
@@ -150,7 +152,8 @@ fn a_limit_of_zero_events_is_reported_as_a_rate() {
                     thresholds: {false_positives.episodes: \"count == 0\"}\n";
     shell.write("rare.yaml", scenario);
     let done = shell.run(
-        "tune rare.yaml --conditions none --vary suspicion_mult=2,4 --goal detection.all:med --fp-rate 2 --quiet",
+        "tune rare.yaml --conditions none --vary suspicion_mult=2,4 --goal detection.all:med \
+         --fp-rate 2 --quiet",
     );
     let said = one_line(&done.out);
     assert!(done.code == 0 && said.contains(" per node-hour (95% CI)."), "{said}");
@@ -164,7 +167,8 @@ fn a_large_regression_is_rejected_unless_the_guard_is_off() {
                     timeline: [{at: 3s, every: 2s, times: 5, \
                     update: {nodes: {pick: 1, repick: true}, meta_bytes: 200}}]\n";
     shell.write("news.yaml", scenario);
-    let search = "tune news.yaml --conditions none --vary retransmit_mult=2,4 --goal bandwidth.node:avg --quiet";
+    let search = "tune news.yaml --conditions none --vary retransmit_mult=2,4 \
+                  --goal bandwidth.node:avg --quiet";
     let guarded = one_line(&shell.run(search).out);
     assert!(guarded.contains("✗ risky: lower bandwidth"), "{guarded}");
     assert!(guarded.contains("keep the current settings"), "{guarded}");

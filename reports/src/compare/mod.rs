@@ -412,7 +412,7 @@ pub(crate) fn p_values([a, b]: [&Report; 2]) -> impl Fn(&Statistic) -> f64 {
         let runs = runs.each_ref().map(Vec::as_slice);
         let sides = test::Sides { runs, paired: seeds.paired, permutations: &permutations };
         let Some(found) = test::test(&sides, statistic) else { return 1.0 };
-        found.p_value.min(test::by_ratios(&sides, statistic, found.direction).unwrap_or(1.0))
+        found.p_value.min(test::by_ratios(&sides, statistic, &found).unwrap_or(1.0))
     }
 }
 

@@ -99,10 +99,14 @@ pub(super) fn test(sides: &Sides<'_>, statistic: &Statistic) -> Option<TestResul
     })
 }
 
-/// Tests whether a trend moves in a direction, by the ratio of each pair of runs. On few seeds,
-/// this has more power than a test of the pooled percentile. Returns the p-value, or `None` if a
-/// run has no positive, finite value.
-pub(super) fn by_ratios(sides: &Sides<'_>, statistic: &Statistic, direction: f64) -> Option<f64> {
+/// Tests the change of a trend by the ratio of each pair of runs. On few seeds, this has more power
+/// than a test of the pooled percentile. Returns the p-value, or `None` if a run has no positive,
+/// finite value or the ratios do not account for the change.
+pub(super) fn by_ratios(
+    sides: &Sides<'_>,
+    statistic: &Statistic,
+    pooled: &TestResult,
+) -> Option<f64> {
     let log = |run: &&Run| {
         let log = libm::log(statistic.value_in_run(run)?);
         log.is_finite().then_some((log, 1.0))
@@ -112,7 +116,8 @@ pub(super) fn by_ratios(sides: &Sides<'_>, statistic: &Statistic, direction: f64
     }
     let [a, b] = sides.runs.map(|runs| runs.iter().map(log).collect::<Option<Vec<_>>>());
     let found = Difference::paired(&a?, &b?)?;
-    (found.value * direction > 0.0).then(|| found.p_value())
+    // A small, steady shift says nothing about a percentile that has jumped.
+    (found.value / libm::log(pooled.b / pooled.a) >= 0.5).then(|| found.p_value())
 }
 
 /// Tests a mean: the sum of values over the sum of weights. `part` gives both for a run.

@@ -222,7 +222,7 @@ impl Outcome<'_> {
         page.line("");
         for (heading, items) in self.lists().iter().filter(|list| !list.1.is_empty()) {
             page.line(&format!("{heading}:"));
-            items.iter().for_each(|item| page.paragraph(2, style::NONE, &format!("- {item}")));
+            conditions::add_list(&mut page, items);
         }
         page.paragraph(0, style::NONE, &self.results.tested());
         let report = options.pictures("compare.html");

@@ -136,7 +136,8 @@ impl Answer<'_> {
     fn notes(&self) -> Vec<String> {
         let (tuned, mut notes) = (self.tuned, Vec::new());
         if tuned.recommended().any(|option| option.goal.is_none()) {
-            let text = "The repair restores defaults that are far better than your values. Apply it, and then tune again.";
+            let text = "The repair restores defaults that are far better than your values. Apply \
+                        it, and then tune again.";
             notes.push(text.to_owned());
         }
         let results = tuned.answer().into_iter().flat_map(|c| &c.evaluation.threshold_results);
@@ -264,7 +265,7 @@ impl Answer<'_> {
                 (option.status.tone().mark(), self.headline_and_costs(i));
             page.line("");
             page.paragraph(0, code, &format!("{mark} {headline}"));
-            costs.iter().for_each(|cost| page.paragraph(2, style::NONE, &format!("- {cost}")));
+            conditions::add_list(&mut page, &costs);
             let snippet = self.snippets[i].text.lines().filter(|_| option.status != Status::Failed);
             snippet.for_each(|line| page.line(&format!("    {line}")));
         }

@@ -350,7 +350,8 @@ fn knobs(
         if let Some(why) = knob.values.iter().find_map(|value| refusal(target, base, knob, value)) {
             let (product, name) = (target.product, setting_name(&knob.path));
             screen.warning(&format!(
-                "{product} cannot configure {name}, so a recommended change to it cannot be exported: {why}"
+                "{product} cannot configure {name}, so a recommended change to it cannot be \
+                 exported: {why}"
             ));
         }
     }
@@ -395,7 +396,7 @@ fn refusal(target: Target<'_>, base: &Scenario, knob: &Knob, value: &str) -> Opt
     let checked = base.clone().set(&knob.path, value).check().ok()?;
     let options = ExportOptions { scenario: Some(&checked), ..ExportOptions::default() };
     let all = export(target.product, target.pool, settings(&checked.plan), options).err()?;
-    all.into_iter().find(|one| one.name == setting_name(&knob.path)).map(|one| one.why.to_string())
+    all.into_iter().find(|one| one.name == setting_name(&knob.path)).map(|one| one.why)
 }
 
 fn goals(args: &Args, screen: &Screen) -> Vec<Statistic> {

@@ -164,7 +164,9 @@ fn check((product, cluster, loss, ask): (Product, &str, &str, Ask)) -> Result<us
             }
         }
     }
-    wrong.iter().for_each(|why| println!("    WRONG: {why}"));
+    for why in &wrong {
+        println!("    WRONG: {why}");
+    }
     Ok(wrong.len())
 }
 

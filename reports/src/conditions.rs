@@ -133,6 +133,9 @@ impl Effect {
                 _ if is_new && is_beyond && is_common(statistic, reports[1]) => Grade::Excessive,
                 _ => match p_value(&statistic) {
                     ..=SIGNIFICANCE if factor < 1.0 => Grade::Better,
+                    ..=SIGNIFICANCE if is_beyond && is_on_edge(statistic, reports, guard.limit) => {
+                        Grade::Unclear
+                    }
                     p @ ..=SIGNIFICANCE if is_beyond => {
                         is_weak = p > DECISIVE && !is_problem;
                         Grade::Excessive
@@ -185,6 +188,19 @@ impl Effect {
         let text = format!("{}{relative}{mark}", scorecard::format(&statistic, value));
         Cell { tone, ..Cell::number(text, value.unwrap_or(f64::INFINITY)) }
     }
+}
+
+/// Returns whether a percentile exceeds the limit only because it lies at the edge between two
+/// modes, such as gossip and push/pull. Otherwise, the excess remains if the second report's tail
+/// is half again as large, or if the first report's is a quarter as large.
+fn is_on_edge(statistic: Statistic, [a, b]: [&Report; 2], limit: f64) -> bool {
+    let Aggregate::Percentile(percentile) = statistic.aggregate else { return false };
+    let tail = 100_000 - 100_000 * percentile.numerator() / Percent::WHOLE;
+    let at = |report, tail: u64| {
+        let aggregate = Aggregate::Percentile(Percent::thousandths(100_000 - tail.min(50_000)));
+        Statistic { aggregate, ..statistic }.value(report).unwrap_or(0.0)
+    };
+    at(b, tail * 3 / 2) <= limit * at(a, tail) && at(b, tail) <= limit * at(a, tail / 4)
 }
 
 /// Returns whether a problem occurs in several runs, and in at least a tenth of them. A test of its

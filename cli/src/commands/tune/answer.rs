@@ -64,7 +64,11 @@ impl Answer<'_> {
             let is_shown = choices.len() == 1 || choices.iter().any(|choice| new(choice).is_some());
             is_shown.then(|| [short_key(&knob.path).to_owned()].into_iter().chain(values).collect())
         });
-        conditions::table(&self.tuned.results, &self.names(), settings.collect(), all)
+        let marks = self.tuned.options.iter().map(|option| option.status.tone().mark().0);
+        let marks = ["Recommended", ""].into_iter().chain(marks).map(str::to_owned).collect();
+        let is_final = choices.len() > 1 && self.tuned.ended != EndReason::Stopped;
+        let rows = settings.chain(is_final.then_some(marks)).collect();
+        conditions::table(&self.tuned.results, &self.names(), rows, all)
     }
 
     /// Returns the table of thresholds, each with its value and verdict per column.
@@ -182,6 +186,7 @@ impl Answer<'_> {
         let Some(answer) = tuned.answer() else { return (Tone::Bad, self.failure()) };
         let options: Vec<&Choice> = tuned.recommended().collect();
         let ended_early = tuned.ended != EndReason::Exhausted && options.is_empty();
+        let needs_change = tuned.current.status == Status::Failed;
         let mut text = match &options[..] {
             [] if ended_early => "the search ran out of budget before it found a gain".to_owned(),
             [] => {
@@ -189,7 +194,10 @@ impl Answer<'_> {
                 let (goals, gain) = (goals.join(" or "), 100.0 * MIN_GAIN);
                 format!("keep the current settings: no safe change improves {goals} by {gain}%")
             }
-            [only] => format!("use {}", settings_text(&only.changes)),
+            // Nothing is wrong with the current settings if one of several goals can be improved.
+            [only] if only.goal.is_none() || tuned.goals.len() == 1 || needs_change => {
+                format!("use {}", settings_text(&only.changes))
+            }
             several => {
                 let names: Vec<&str> = several.iter().map(|option| option.name.as_str()).collect();
                 format!("found {}: {}", plural(several.len(), "option"), names.join(", "))
@@ -199,7 +207,7 @@ impl Answer<'_> {
         let is_own = tuned.results.conditions[0].name == Condition::SCENARIO.name;
         let problem = answer.report.problems().first().filter(|_| is_own).map(ProblemKind::name);
         text.extend(problem.iter().map(|name| format!("; remaining problem: {name}")));
-        if tuned.current.status == Status::Failed {
+        if needs_change {
             text += "; the current settings fail a threshold";
         }
         let results = options.iter().chain([&answer]).flat_map(|c| &c.evaluation.threshold_results);

@@ -11,7 +11,7 @@ use proptest::{
 };
 use wavetank::{
     Error, Options, Scenario,
-    compare::{CompareOptions, Comparison, Verdict},
+    compare::{CompareOptions, Comparison, StatisticComparison, Verdict},
     conditions::{Condition, MAX_REGRESSION, names, select},
     config_files::Product,
     reports::{Report, ScenarioInfo, Statistic, conditions::statistics, scorecard::Change},
@@ -21,8 +21,18 @@ use wavetank::{
     tune::{Status, TuneRequest, knobs_for, tune},
 };
 
-/// The number of fault schedules for each recommendation.
-const CASES: usize = 150;
+/// The `fuzz` sections that each recommendation runs under. In the default mix, long faults hide
+/// the effects of short ones, so some kinds also run on their own.
+const FAULTS: [&str; 6] = [
+    "{}",
+    "{faults: [partition], max_faults: 12, max_duration: 2s, max_nodes: 1%}",
+    "{faults: [partition, block], max_duration: 30s}",
+    "{faults: [pause, crash], max_duration: 30s}",
+    "{faults: [slow, update], max_faults: 6, max_duration: 1m}",
+    "{faults: [loss, delay, restart, leave], max_duration: 30s}",
+];
+/// The number of fault schedules for each of them.
+const CASES: usize = 60;
 /// The seeds on which thresholds are checked again.
 const SEEDS: std::ops::RangeInclusive<u64> = 7_000_001..=7_000_200;
 
@@ -170,28 +180,36 @@ fn check((product, cluster, loss, ask): (Product, &str, &str, Ask)) -> Result<us
     Ok(wrong.len())
 }
 
-/// Returns the metrics that an option makes more than twice as bad under random faults, with 95%
-/// confidence. The faults are added to the workload of `normal`.
+/// Returns the metrics that changes make more than twice as bad under any of the [`FAULTS`], which
+/// are added to the workload of `normal`.
 fn regressions(
     base: &Scenario,
     normal: &Condition,
     changes: &[(String, String)],
 ) -> Result<Vec<Change>, Error> {
-    let sides = [base.clone(), base.clone().with_settings(changes)];
-    let sides = sides.map(|side| side.under(normal).set("duration", "1m"));
-    let settle = sides[0].check()?.fuzz.settle.max(sides[1].check()?.fuzz.settle);
-    let [a, b] =
-        sides.map(|side| under_random_faults(&side.set("fuzz.settle", write_duration(settle))));
-    let (a, b) = (a?, b?);
+    let mut found = Vec::new();
+    for faults in FAULTS {
+        let sides = [base.clone(), base.clone().with_settings(changes)];
+        let sides = sides.map(|side| side.under(normal).set("duration", "50s").set("fuzz", faults));
+        let settle =
+            write_duration(sides[0].check()?.fuzz.settle.max(sides[1].check()?.fuzz.settle));
+        let [a, b] = sides.map(|side| under_random_faults(&side.set("fuzz.settle", &settle)));
+        found.extend(twice_as_bad(&a?, &b?));
+    }
+    Ok(found)
+}
+
+/// Returns the metrics that are more than twice as bad in `b`, with 95% confidence.
+fn twice_as_bad(a: &Report, b: &Report) -> Vec<Change> {
     let options =
-        CompareOptions { statistics: statistics(&[&a, &b], &[]), ..CompareOptions::default() };
-    let mut rows = Comparison::new(&a, &b, options).statistics;
+        CompareOptions { statistics: statistics(&[a, b], &[]), ..CompareOptions::default() };
+    let mut rows = Comparison::new(a, b, options).statistics;
     rows.retain(|row| {
         // There is no interval if a side is zero or infinite.
         let is_beyond = row.relative_interval[0].is_none_or(|low| 1.0 + low > MAX_REGRESSION);
         row.verdict == Verdict::Worse && row.change().factor() > MAX_REGRESSION && is_beyond
     });
-    Ok(rows.iter().map(wavetank::compare::StatisticComparison::change).collect())
+    rows.iter().map(StatisticComparison::change).collect()
 }
 
 /// Runs the same [`CASES`] fault schedules and seeds for any settings of a cluster.

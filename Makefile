@@ -112,7 +112,7 @@ verdicts: ## Check the verdicts of 5,000 random scenarios (5m)
 calibration: ## Check confidence intervals against large samples (3m)
 	$(CARGO) run --quiet --release -p wavetank-tests -- calibration
 
-tuning: ## Check the advice of `tune` under random faults (8m)
+tuning: ## Check the advice of `tune` under random faults (13m)
 	$(CARGO) run --quiet --release -p wavetank-tests -- tuning
 
 remedies: ## Check the remedies of `explain` on 100 fresh seeds (2m)

@@ -33,6 +33,9 @@ const UNCLEAR_TIME: f64 = 0.3;
 /// The tails that are compared, each with the number of samples that it needs.
 const TAILS: [(Percent, u64); 2] =
     [(Percent::thousandths(90_000), 50), (Percent::thousandths(99_000), 300)];
+/// Shorter Raft timers cause more elections. That is a cost to list, but the guard limits the
+/// outages that they cause instead.
+pub const ELECTIONS: Statistic = Statistic::new(&metrics::LEADER_ELECTIONS, Aggregate::Count);
 /// Two changes of a metric that differ by less than this factor are shown as one row.
 const SIMILAR: f64 = 1.5;
 /// Two gains of a topic that differ by more than this factor are both shown.
@@ -49,6 +52,8 @@ pub enum Grade {
     Worse,
     /// The metric gets much worse, but no worse than with the product's defaults.
     Excused,
+    /// The same may be true, but the runs are too few to tell.
+    PossiblyExcused,
     /// There may be a regression beyond the limit or a worse problem, but the runs are too few to
     /// tell.
     Unclear,
@@ -73,6 +78,7 @@ impl Status {
         let status = |effect: Effect| match effect.grade {
             Grade::Excessive => Self::Failed,
             Grade::Unclear => Self::Unconfirmed,
+            Grade::PossiblyExcused => Self::Confirmed,
             _ if effect.is_cost() && effect.change.statistic.metric.is_problem() => {
                 Self::Unconfirmed
             }
@@ -121,7 +127,8 @@ impl Effect {
             let is_problem = statistic.metric.is_problem();
             let is_new = is_problem && change.events.is_some_and(|[a, b]| a == 0 && b > 0);
             let is_beyond = (factor > guard.limit || is_new && guard.limit.is_finite())
-                && !guard.exempt.contains(&statistic);
+                && !guard.exempt.contains(&statistic)
+                && statistic != ELECTIONS;
             let is_small = !change.is_trade_off() && factor > 1.0 / scorecard::TRADE_OFF;
             let mut is_weak = false;
             let grade = match change.values {
@@ -164,20 +171,20 @@ impl Effect {
         let harm = PROBLEMS.iter().rev().position(|metric| *metric == change.statistic.metric);
         // The bits of positive numbers have the same order as the numbers.
         let factor = change.factor().to_bits();
-        (self.is_cost(), grade == Grade::Excessive, harm, grade != Grade::Unclear, factor)
+        (self.is_cost(), grade == Grade::Excessive, harm, !grade.is_unclear(), factor)
     }
 
     fn cell(&self) -> Cell {
         let Change { statistic, values: [_, value], .. } = self.change;
         let factor = self.change.factor();
         let relative = Some(self.change.relative()).filter(|text| !text.is_empty());
-        let relative = relative.filter(|_| !matches!(self.grade, Grade::Same | Grade::Unclear));
+        let relative = relative.filter(|_| self.grade != Grade::Same && !self.grade.is_unclear());
         let is_few = self.change.events.is_some_and(|[a, b]| a.abs_diff(b) < 3);
         let looks_different =
             value.is_some() && !is_few && !(1.0 / SIMILAR..=SIMILAR).contains(&factor);
         let (mark, tone) = match self.grade {
             Grade::Excessive => (" ✗", Tone::Bad),
-            Grade::Unclear => (" ?", Tone::Plain),
+            Grade::Unclear | Grade::PossiblyExcused => (" ?", Tone::Plain),
             Grade::Excused => (" *", Tone::Bad),
             Grade::Same if looks_different => (" ?", Tone::Plain),
             Grade::Worse if factor >= LARGE => ("", Tone::Bad),
@@ -232,6 +239,7 @@ pub fn statistics(reports: &[&Report], wanted: &[Statistic]) -> Vec<Statistic> {
             _ => all.push(statistic),
         }
     }
+    all.extend(reports.iter().any(|r| ELECTIONS.value(r) > Some(0.0)).then_some(ELECTIONS));
     let is_replaced = |s: &Statistic, w: &Statistic| s.counts_events() && s.metric == w.metric;
     all.retain(|s| wanted.iter().all(|w| w != s && !is_replaced(s, w)));
     let measured = wanted.iter().filter(|w| reports.iter().any(|r| w.value(r).is_some()));
@@ -278,7 +286,7 @@ pub struct Finding<'a> {
 impl Finding<'_> {
     /// Describes the finding, as in `more false positives (0 → 22) with overloaded nodes`.
     pub fn describe(&self) -> String {
-        let doubt = if self.effect.grade == Grade::Unclear { "possibly " } else { "" };
+        let doubt = if self.effect.grade.is_unclear() { "possibly " } else { "" };
         format!("{doubt}{} {}", self.effect.change.describe(), self.condition.phrase)
     }
 }
@@ -514,6 +522,10 @@ impl Results {
 }
 
 impl Grade {
+    fn is_unclear(self) -> bool {
+        matches!(self, Self::Unclear | Self::PossiblyExcused)
+    }
+
     /// Returns the name in JSON and CSV.
     pub fn name(self) -> &'static str {
         match self {
@@ -521,6 +533,7 @@ impl Grade {
             Self::Same => "same",
             Self::Worse => "worse",
             Self::Excused => "excused",
+            Self::PossiblyExcused => "possibly-excused",
             Self::Unclear => "unclear",
             Self::Excessive => "excessive",
         }
@@ -557,6 +570,7 @@ fn label(statistic: &Statistic) -> String {
         metric if metric == &metrics::POST_PARTITION_FALSE_POSITIVES => {
             "Marked dead after heal".to_owned()
         }
+        metric if metric == ELECTIONS.metric => "Elections".to_owned(),
         _ => scorecard::label(&usual),
     };
     match (statistic.metric.kind, statistic.aggregate) {

@@ -11,7 +11,7 @@ use wavetank_protocol::{
 };
 use wavetank_sim_core::{
     Slot,
-    metrics::Topic,
+    metrics::{self, Metric, Topic},
     plan::{Cluster, Group},
 };
 
@@ -229,6 +229,10 @@ const TEMPLATES: &[Template] = &[
     },
 ];
 
+/// A long isolation is itself a split, which is overdue sooner with faster settings. The recovery
+/// time measures what follows it.
+const SPLITS: &[&Metric] = &[&metrics::SPLIT_CHECK];
+
 /// The most nodes that a burst or a partition involves, which bounds the cost of a run.
 const MAX_AFFECTED: u32 = 50;
 /// The longest time for which a run continues after its faults.
@@ -249,6 +253,8 @@ pub struct Condition {
     pub is_cheap: bool,
     /// The topics that this condition measures better than the others do.
     pub topics: &'static [Topic],
+    /// The metrics that say nothing about the settings in this condition.
+    pub ignored: &'static [&'static Metric],
     /// The `--set` overrides that turn a scenario into this condition.
     pub overrides: Vec<(String, String)>,
 }
@@ -261,6 +267,7 @@ impl Condition {
         phrase: "in your scenario",
         is_cheap: true,
         topics: &[],
+        ignored: &[],
         overrides: Vec::new(),
     };
 }
@@ -328,7 +335,8 @@ pub fn standard(current: &CheckedScenario, others: &[CheckedScenario]) -> Vec<Co
         }
         let overrides = overrides.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
         let Template { name, label, phrase, is_cheap, topics, .. } = *template;
-        Condition { name, label, phrase, is_cheap, topics, overrides }
+        let ignored = if name == "isolation" { SPLITS } else { &[] };
+        Condition { name, label, phrase, is_cheap, topics, ignored, overrides }
     };
     TEMPLATES.iter().filter(|template| applies(template.needs)).map(condition).collect()
 }

@@ -280,7 +280,11 @@ impl<'a> Matrix<'a> {
             fixed_seeds: None,
             variants: Vec::new(),
             reports: BTreeMap::new(),
-            metrics: scorecard::inputs().chain(wanted).flat_map(with_parts).collect(),
+            metrics: scorecard::inputs()
+                .chain(wanted)
+                .chain([guard::ELECTIONS.metric])
+                .flat_map(with_parts)
+                .collect(),
             first_seeds,
             options,
             store,
@@ -355,7 +359,10 @@ impl<'a> Matrix<'a> {
             let variant = &mut self.variants[variant];
             variant.is_aborted |= run.is_none();
             let runs = &mut variant.cells[condition].runs[seeds as usize];
-            runs.extend(run.map(|run| keep_metrics(run, &self.metrics)));
+            let ignored = self.conditions[condition].ignored;
+            let is_kept =
+                |name: &str| self.metrics.contains(&name) && ignored.iter().all(|m| m.name != name);
+            runs.extend(run.map(|run| keep_metrics(run, is_kept)));
         }
         Ok(())
     }
@@ -487,7 +494,8 @@ impl<'a> Matrix<'a> {
                     let beyond = Effect::all(&[row.statistic], [&defaults, report], guard)[0];
                     if beyond.grade < Grade::Unclear {
                         let is_clear = effect.grade == Grade::Excessive;
-                        effect.grade = if is_clear { Grade::Excused } else { Grade::Same };
+                        effect.grade =
+                            if is_clear { Grade::Excused } else { Grade::PossiblyExcused };
                         effect.is_decisive = false;
                     }
                 }
@@ -527,9 +535,9 @@ impl<'a> Matrix<'a> {
 }
 
 /// Removes all other metrics from a run, because a search can keep thousands of runs.
-fn keep_metrics(mut run: Run, names: &[&str]) -> Run {
-    run.metrics.retain(|name, _| names.contains(&name.as_str()));
-    run.levels.retain(|name, _| names.contains(&name.as_str()));
+fn keep_metrics(mut run: Run, is_kept: impl Fn(&str) -> bool) -> Run {
+    run.metrics.retain(|name, _| is_kept(name));
+    run.levels.retain(|name, _| is_kept(name));
     run.origins = OrderedMap::default();
     run
 }

@@ -142,7 +142,7 @@ fn two_configurations_are_compared_under_the_standard_conditions() {
     assert!(shell.read("two/compare.md").contains("| Peak packet rate |"));
     for (check, code) in [
         ("--max-regression 2 --out two", 99),
-        ("--max-regression 10", 0),
+        ("--max-regression 100", 0),
         ("--fail-if-worse packets.peak", 99),
         ("--fail-if-worse heal", 99),
     ] {

@@ -226,7 +226,7 @@ fn config_files_are_distinguished_from_scenarios() {
         let refused = shell.run(&format!("run {file}"));
         let wanted = format!("`{file}` is a configuration for {product}, not a scenario");
         assert!(refused.code == 2 && refused.err.contains(&wanted), "{}", refused.err);
-        let with = "--with probe_interval=2s --nodes 3 --seeds 1";
+        let with = "--with probe_interval=2s --nodes 3 --seeds 8 --conditions normal";
         let compared = shell.run(&format!("compare {file} {with}"));
         assert_eq!(compared.code, 0, "{file}: {}", compared.err);
     }
@@ -421,7 +421,7 @@ fn unknown_keys_are_reported_even_with_quiet() {
         "run --seeds 1 --config typo.yaml --nodes 4",
         "sweep --vary gossip_nodes=1,2 --seeds 1 --config typo.yaml --nodes 4",
         "formulas --config typo.yaml --nodes 4",
-        "compare typo.yaml --with gossip_nodes=2 --seeds 1 --nodes 4",
+        "compare typo.yaml --with gossip_nodes=2 --seeds 8 --conditions normal --nodes 4",
         "export typo.yaml",
     ] {
         let done = shell.run(&format!("{command} --quiet"));

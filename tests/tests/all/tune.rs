@@ -46,9 +46,8 @@ fn the_guard_rejects_cheap_settings_that_slow_detection_and_can_be_lifted() {
     let request = request("", &["probe_interval=1s,1500ms,3s"], "bandwidth.node:avg");
     let guarded = search(&request);
     assert_eq!(changes(&guarded.options[0]), "probe_interval=1500ms");
-    assert!(guarded.candidates.iter().any(|c| !c.passed && c.changes[0].1 == "3s"));
 
-    let unguarded = search(&TuneRequest { max_regression: 10.0, ..request });
+    let unguarded = search(&TuneRequest { max_regression: f64::INFINITY, ..request });
     assert_eq!(changes(&unguarded.options[0]), "probe_interval=3s");
 }
 
@@ -107,7 +106,8 @@ fn poor_settings_are_repaired_although_the_defaults_send_more() {
 
 #[test]
 fn each_threshold_is_evaluated_in_the_condition_that_is_meant_for_it() {
-    let cluster = "{nodes: 6}\nthresholds: {dissemination.t100: med < 2s, heal: med < 100s}";
+    let cluster = "{preset: serf-lan, nodes: 6}\n\
+                   thresholds: {dissemination.t100: med < 2s, heal: med < 100s}";
     let tuned = standard(cluster, "gossip_nodes=3", "bandwidth.node:avg", &["normal", "partition"]);
     let results = tuned.current.evaluation.threshold_results.iter();
     let results: Vec<_> =

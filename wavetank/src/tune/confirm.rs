@@ -6,7 +6,10 @@
 //! is spent.
 
 use wavetank_reports::{Statistic, report::Run, stats::poisson};
-use wavetank_sim_core::threshold::{Aggregate, Percent, Threshold};
+use wavetank_sim_core::{
+    metrics,
+    threshold::{Aggregate, Percent, Threshold},
+};
 
 use super::{
     Goal, MAX_PROOF_RUNS, MIN_GAIN, Status, ThresholdResult, TuneRequest,
@@ -246,8 +249,10 @@ impl Search<'_> {
             // Settings that are far worse even in the condition of the goal are not worth showing.
             let limit = MAX_SHOWN_EXCESS * self.rules.limit;
             let is_useless = |effect: &Effect| {
-                let is_median = effect.change.statistic.aggregate == Aggregate::Median;
-                is_median && effect.change.factor() > limit
+                let Statistic { metric, aggregate } = effect.change.statistic;
+                // The convergence time is the slowest change of a run, so its median is a tail.
+                let is_typical = aggregate == Aggregate::Median && metric != &metrics::CONVERGENCE;
+                is_typical && effect.change.factor() > limit
             };
             let condition = self.goal().condition;
             let effects =

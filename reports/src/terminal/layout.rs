@@ -1,0 +1,87 @@
+//! The layout that all commands share: a header, sections, the verdict and the next command.
+//!
+//! ```text
+//! prod: Consul 1.22, 5 servers and 595 clients in 3 zones      <- header
+//! At 30s, zone a crashes (201 nodes). 5m simulated, 72 runs.
+//!
+//! Results                  median    max                       <- section
+//!   Failure detection       10.5s  13.2s  detection.all
+//!
+//! FAIL: 1 of 2 thresholds failed                               <- conclude
+//! Next: wavetank explain prod.yaml --seed 14                   <- next
+//! ```
+
+use super::{
+    TextPage, Tone,
+    lines::{columns, without_controls},
+    style,
+};
+use crate::{answers::next_steps::shell_words, document::Table};
+
+impl TextPage {
+    /// Adds the lines that say what was simulated. The first is bold.
+    pub fn header(&mut self, lines: &[String]) {
+        for (i, line) in lines.iter().filter(|line| !line.is_empty()).enumerate() {
+            self.paragraph(0, if i == 0 { style::BOLD } else { style::NONE }, line);
+        }
+    }
+
+    /// Adds a blank line and a table whose first heading is the title of the section. Does nothing
+    /// if the table has no rows.
+    pub fn section(&mut self, table: &Table) {
+        if table.rows.is_empty() {
+            return;
+        }
+        let (title, text) = (&table.head[0], table.text(self.width, self.color));
+        self.line("");
+        // The title is not indented, so that it stands out from the rows.
+        let resume = if self.color { "\u{1b}[2m" } else { "" };
+        let outdented = format!("{}{resume}  ", self.style(style::BOLD, title));
+        let outdented = if self.color { format!("\u{1b}[0m{outdented}") } else { outdented };
+        let text = text.replacen(&format!("  {title}"), &outdented, usize::from(!title.is_empty()));
+        text.lines().for_each(|line| self.line(line));
+    }
+
+    /// Adds a blank line and the verdict, which starts with `PASS:` or `FAIL:` unless it is neutral.
+    pub fn conclude(&mut self, tone: Tone, verdict: &str) {
+        self.line("");
+        self.paragraph(0, tone.mark().1, &tone.headline(verdict));
+    }
+
+    /// Adds the command to run next, given as unquoted arguments. A long command is continued with
+    /// backslashes.
+    pub fn next(&mut self, command: &[String]) {
+        let Some(words) = shell_words(command).filter(|words| !words.is_empty()) else { return };
+        // An option stays on the same line as its value.
+        let mut parts: Vec<String> = Vec::new();
+        for word in words {
+            match parts.last_mut() {
+                Some(option) if option.starts_with("--") && !option.contains([' ', '=']) => {
+                    *option = format!("{option} {word}");
+                }
+                _ => parts.push(word),
+            }
+        }
+        let mut line = "Next:".to_owned();
+        for (i, part) in parts.iter().enumerate() {
+            let backslash = if i + 1 < parts.len() { 2 } else { 0 };
+            if i > 0 && columns(&line) + 1 + columns(part) + backslash > self.width {
+                self.line(&format!("{line} \\"));
+                " ".clone_into(&mut line);
+            }
+            line = format!("{line} {}", without_controls(part));
+        }
+        self.line(&line);
+    }
+}
+
+impl Tone {
+    /// Returns a verdict as it is shown: after `PASS:` or `FAIL:`, or capitalized if it is neutral.
+    pub fn headline(self, verdict: &str) -> String {
+        match self {
+            Self::Good => format!("PASS: {verdict}"),
+            Self::Bad => format!("FAIL: {verdict}"),
+            Self::Plain => crate::units::capitalized(verdict),
+        }
+    }
+}

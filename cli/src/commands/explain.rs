@@ -27,7 +27,7 @@ use crate::{
 #[command(after_help = "\
 Replays the run with the worst problem and prints its cause, the chain of
 events, and up to three changes that were tested on fresh seeds. With --seeds,
-prints how often each cause occurs instead. See docs/explain.md for all causes.
+prints how often each cause occurs instead. See docs/how-to/explain.md for all causes.
 
 Examples:
   wavetank explain false-alarms --seed 3

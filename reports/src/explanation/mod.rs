@@ -88,7 +88,7 @@ pub struct Message {
 /// The cause of a problem.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The cause's name in `docs/explain.md`, such as `packet loss`.
+    /// The cause's name in `docs/how-to/explain.md`, such as `packet loss`.
     pub name: &'static str,
     /// The ID of the responsible timeline event, if there is one.
     pub event: Option<String>,

@@ -262,7 +262,7 @@ fn pools_and_lower_layers_do_not_depend_on_consul_or_the_timeline() {
 #[test]
 fn all_workflows_use_the_same_release_of_an_action() {
     let folder = fs::read_dir(root().join(".github/workflows")).unwrap();
-    let written = ["cli/src/commands/sweep/emit/github.yaml", "docs/ci.md"];
+    let written = ["cli/src/commands/sweep/emit/github.yaml", "docs/how-to/ci.md"];
     let files =
         folder.map(|file| file.unwrap().path()).chain(written.map(|file| root().join(file)));
     let text: String = files.map(|file| fs::read_to_string(file).unwrap()).collect();

@@ -166,7 +166,7 @@ fn the_documentation_lists_all_problems_and_causes() {
         assert!(!causes.contains(&format!("| {} |", cause.name)), "{}", cause.name);
         writeln!(causes, "| {} | {} |", cause.name, cause.meaning).unwrap();
     }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/explain.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/how-to/explain.md");
     let old = fs::read_to_string(&path).unwrap();
     let update = |part| match part {
         _ if str::starts_with(part, "| Problem |") => format!("{problems}\n"),
@@ -177,6 +177,6 @@ fn the_documentation_lists_all_problems_and_causes() {
     if env::var_os("BLESS").is_some() {
         fs::write(path, &new).unwrap();
     } else {
-        assert!(old == new, "docs/explain.md is out of date; run `make bless`");
+        assert!(old == new, "docs/how-to/explain.md is out of date; run `make bless`");
     }
 }

@@ -1,4 +1,4 @@
-//! A complete property test for your own settings, as `docs/property-tests.md` shows it.
+//! A complete property test for your own settings, as `docs/how-to/property-tests.md` shows it.
 
 use proptest::prelude::*;
 use wavetank::{Scenario, strategies::with_faults};

@@ -40,7 +40,7 @@ Examples:
   wavetank sweep my.yaml --vary preset=memberlist-lan,memberlist-wan
   wavetank sweep --config consul.hcl --vary nodes=500,1000,3000
 
-Sharding across machines (see docs/sweeps.md):
+Sharding across machines (see docs/how-to/sweeps.md):
   wavetank sweep my.yaml --vary ... --shard 0/4 -o shard-0
   wavetank sweep my.yaml --vary ... --emit slurm --shards 8 --emit-to job.sh
   wavetank merge shard-* -o sweep

@@ -1,5 +1,7 @@
 //! Selects the metrics to compare and checks regression conditions.
 
+use std::collections::BTreeSet;
+
 use wavetank_sim_core::{
     metrics::{ALL_PROBLEMS, METRICS, Metric, MetricRole, metric, suggestion},
     outcome::MetricKind,
@@ -10,9 +12,9 @@ use super::{
     CompareOptions, ConditionResult, SIGNIFICANCE, StatisticComparison, Verdict, test::Sides,
 };
 use crate::{
-    answers::{self, Concern},
     report::{self, MEDIAN, MetricView, Report, Statistic},
     scorecard::{self, Change, max_if_missing_is_hidden},
+    units::{number, plural},
 };
 
 /// Returns the default metrics for two reports: the scorecard with its problems, the declared
@@ -102,24 +104,19 @@ pub(super) fn requested_statistics(
     statistics
 }
 
-/// Returns the problems, symptoms and warnings of B that cannot be tested, because A has no data
-/// for their metric or because they have no metric.
+/// Returns the problems and symptoms of B that cannot be tested because A has no data for them, and
+/// the timeline events that only B skipped.
 pub(super) fn new_problems(a: &Report, b: &Report) -> Vec<String> {
-    let mut found = answers::all(b);
-    found.retain(|answer| {
-        answer.concern.is_some()
-            && match answer.metric {
-                Some(metric) => a.view(metric).why_no_data().is_some(),
-                None => !answers::all(a)
-                    .iter()
-                    .any(|old| old.subject == answer.subject && old.concern.is_some()),
-            }
-    });
-    let text = |concern| match concern {
-        Concern::Problem(kind) => kind.counted(),
-        Concern::Warning(text) | Concern::Symptom(text) => text,
+    let is_new = |metric: &&&'static Metric| {
+        b.occurrences(metric) > 0 && a.view(metric).why_no_data().is_some()
     };
-    found.into_iter().filter_map(|answer| answer.concern).map(text).collect()
+    let new = METRICS.iter().filter(is_new).map(|m| (b.occurrences(m), m.wording().noun));
+    let [skipped_a, skipped_b] = [a, b].map(|side| {
+        side.runs.iter().flat_map(|run| &run.unlisted.absent).collect::<BTreeSet<_>>().len() as u64
+    });
+    let skipped =
+        (skipped_a == 0 && skipped_b > 0).then_some((skipped_b, "skipped timeline event"));
+    new.chain(skipped).map(|(count, noun)| plural(number(count), noun)).collect()
 }
 
 /// Returns the problems of one side for which the other side has no data.

@@ -23,7 +23,7 @@ demo: ## Build a quick binary, run a scenario and write a report
 	@echo 'Building wavetank (1 to 2 minutes the first time)...'
 	@$(CARGO) build --profile demo -p wavetank-cli
 	@echo 'Simulating a crash and a metadata update in a 64-node cluster:'
-	@$(TARGET)/demo/wavetank run first-crash --seeds 20 --out $(RUNS)/demo
+	@$(TARGET)/demo/wavetank run first-crash --out $(RUNS)/demo
 
 build: ## Build the optimized binary, target/release/wavetank
 	$(CARGO) build --release -p wavetank-cli

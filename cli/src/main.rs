@@ -6,7 +6,6 @@
 mod args;
 mod commands;
 mod conditions;
-mod describe;
 mod exit;
 mod folder;
 mod interrupt;
@@ -19,6 +18,7 @@ mod shell;
 mod source;
 
 use std::process::ExitCode;
+use wavetank::describe;
 
 use clap::Parser;
 use wavetank::sim_core::sanitize::sanitize_plain;

@@ -564,15 +564,7 @@ pub fn text(table: &Table, width: usize, color: bool) -> String {
 /// Returns the label of a row, in which a time without a percentile is a median.
 fn label(statistic: &Statistic) -> String {
     let usual = Statistic::default_for(statistic.metric);
-    let name = match statistic.metric {
-        metric if metric == &metrics::DISSEMINATION_T100 => "Dissemination".to_owned(),
-        metric if metric == &metrics::FALSE_POSITIVES => "False positives".to_owned(),
-        metric if metric == &metrics::POST_PARTITION_FALSE_POSITIVES => {
-            "Marked dead after heal".to_owned()
-        }
-        metric if metric == ELECTIONS.metric => "Elections".to_owned(),
-        _ => scorecard::label(&usual),
-    };
+    let name = scorecard::metric_label(statistic.metric);
     match (statistic.metric.kind, statistic.aggregate) {
         (MetricKind::Trend, Aggregate::Percentile(p)) => format!("{name}, p{p}"),
         (MetricKind::Trend, Aggregate::Max) => format!("{name}, max"),

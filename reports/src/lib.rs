@@ -26,6 +26,7 @@ pub mod vocabulary;
 
 pub use format::{Format, RenderOptions, render};
 pub use report::{Report, ScenarioInfo, Statistic, dissemination, stages};
+pub use stability::runs_to_confirm;
 
 #[cfg(test)]
 #[path = "tests/synthetic.rs"]

@@ -57,7 +57,7 @@ const ROWS: &[(&str, &Metric, Aggregate, Shown)] = &[
     ("Lock overlap", &metrics::LOCKS_OVERLAP_TIME, Median, Shown::Nonzero),
     ("Locks lost", &metrics::LOCKS_LOST, Count, Shown::Measured),
     ("Writes unavailable", &metrics::WRITES_UNAVAILABLE, Mean, Shown::Measured),
-    ("Longest write outage", &metrics::WRITES_OUTAGE, Median, Shown::Measured),
+    ("Write outage", &metrics::WRITES_OUTAGE, Median, Shown::Measured),
     ("Write latency", &metrics::WRITES_LATENCY, Median, Shown::Measured),
     ("Time without leader", &metrics::LEADER_DOWNTIME, Median, Shown::Measured),
     ("Election time", &metrics::LEADER_ELECTION_TIME, Median, Shown::Measured),
@@ -66,7 +66,7 @@ const ROWS: &[(&str, &Metric, Aggregate, Shown)] = &[
     ("Failure detection", &metrics::DETECTION_ALL, Median, Shown::Always),
     ("Convergence time", &metrics::CONVERGENCE, Median, Shown::Always),
     ("Dissemination (99%)", &metrics::DISSEMINATION_T99, Median, Shown::Always),
-    ("Dissemination (all)", &metrics::DISSEMINATION_T100, Median, Shown::Always),
+    ("Dissemination", &metrics::DISSEMINATION_T100, Median, Shown::Always),
     // A low `retransmit_mult` first shows as a few updates that wait for a push/pull sync.
     ("Dissemination (tail)", &metrics::DISSEMINATION_T100, Aggregate::P99, Shown::Measured),
     ("Partition recovery", &metrics::HEAL, Median, Shown::Measured),
@@ -85,8 +85,9 @@ const ROWS: &[(&str, &Metric, Aggregate, Shown)] = &[
     ("DNS removal time", &metrics::ENDPOINTS_STALE_TIME, Median, Shown::Measured),
     ("Missed updates", &metrics::MISSED, Rate, Shown::NonzeroOrFull),
     ("Partition deaths", &metrics::PARTITION_DEATHS, Rate, Shown::Nonzero),
+    ("Marked dead after heal", &metrics::POST_PARTITION_FALSE_POSITIVES, Rate, Shown::Nonzero),
     ("False-positive rate", &metrics::FALSE_POSITIVES, Rate, Shown::Always),
-    ("Bandwidth", &metrics::BANDWIDTH_NODE, Mean, Shown::Always),
+    ("Bandwidth per node", &metrics::BANDWIDTH_NODE, Mean, Shown::Always),
     // A short gossip interval sends the same bytes in less time.
     ("Peak bandwidth", &metrics::BANDWIDTH_PEAK, Mean, Shown::Measured),
     ("Peak packet rate", &metrics::PACKETS_PEAK, Mean, Shown::Measured),
@@ -194,6 +195,19 @@ pub fn not_measured(statistics: &[Statistic]) -> Option<String> {
 /// Returns the position of a metric on the scorecard, or `None` if it is not on it.
 pub fn position(statistic: &Statistic) -> Option<usize> {
     rows().position(|row| row.1 == *statistic)
+}
+
+/// Returns the label of a metric, whatever its aggregation.
+pub fn metric_label(metric: &'static Metric) -> String {
+    match ROWS.iter().find(|row| row.1 == metric) {
+        _ if metric.is_problem() => metric.wording().label.to_owned(),
+        Some(row) => row.0.to_owned(),
+        None if metric.kind == MetricKind::Trend && metric.is_guarded() => {
+            metric.wording().label.to_owned()
+        }
+        None if metric.is_guarded() => label(&Statistic::default_for(metric)),
+        None => capitalized(metric.noun),
+    }
 }
 
 /// Returns the row label for any metric.

@@ -19,6 +19,18 @@ const CLEAN_RUNS: u64 = 72;
 /// Larger numbers of runs are not suggested.
 const MAX_RUNS: u64 = 1_000_000;
 
+/// Returns the number of runs that confirms a threshold which passes by a wide margin in each.
+pub fn runs_to_confirm(threshold: &Threshold) -> u64 {
+    let percentile = match threshold.aggregate {
+        Aggregate::Median => MEDIAN,
+        Aggregate::Percentile(p) if (1..Percent::WHOLE).contains(&p.numerator()) => p,
+        _ => return CLEAN_RUNS,
+    };
+    // All runs must fall on one side, which by chance may happen at most 2.5% of the time.
+    let side = share(percentile).max(1.0 - share(percentile));
+    libm::ceil(libm::log(0.025) / libm::log(side)) as u64
+}
+
 /// Whether more data could change a verdict.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Stability {

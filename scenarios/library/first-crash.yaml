@@ -5,7 +5,7 @@
 version: 1
 name: first-crash
 description: A crash and a metadata update in a 64-node cluster
-seeds: 20
+seeds: 72
 duration: 60s
 cluster:
   preset: memberlist-lan
@@ -18,7 +18,7 @@ timeline:
 thresholds:
   # 7.2s of suspicion (suspicion_mult 4 * log10(64) * 1s), plus the time until a probe fails.
   detection.first: ["med < 12s"]
-  detection.all: ["p(99) < 20s"]
+  detection.all: ["max < 20s"]
   # t90, not t100: with 8 retransmits, about 1 update in 30 misses a node (see update-straggler).
-  dissemination.t90: ["p(99) < 2s"]
+  dissemination.t90: ["max < 2s"]
   false_positives.episodes: ["count == 0"]

@@ -132,6 +132,8 @@ pub struct CheckedScenario {
     pub description: String,
     /// The pass/fail thresholds, in file order.
     pub thresholds: Vec<Threshold>,
+    /// Whether the file or an override sets the number of seeds.
+    pub sets_seeds: bool,
     /// The `fuzz` section, or its defaults.
     pub fuzz: FuzzBounds,
     /// `blake3:<hex>` of the resolved scenario without `description`, `seed`, `seeds` and `fuzz`.

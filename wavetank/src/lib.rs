@@ -59,6 +59,7 @@
 
 pub mod compare;
 pub mod conditions;
+pub mod describe;
 pub mod explain;
 #[cfg(feature = "proptest")]
 pub mod fuzz;

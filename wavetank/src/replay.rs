@@ -13,7 +13,6 @@ use wavetank_protocol::{
 use wavetank_reports::{
     Report,
     answers::headline,
-    plots::PlanFacts,
     replay::{Change, LockHistory, RaftHistory, Replay, ReplayedEntry, ServerHistory, Varints},
 };
 use wavetank_sim_core::{
@@ -54,12 +53,8 @@ impl Scenario {
 
 /// Reruns and records the seed with the worst value of the report's headline metric. Returns `None`
 /// if the run is too large or its digest differs from the report's.
-pub fn replay_of_worst_run(
-    report: &Report,
-    scenario: &str,
-    plan_facts: &PlanFacts,
-) -> Option<Replay> {
-    let worst = headline::choose(report, plan_facts).basis.worst?;
+pub fn replay_of_worst_run(report: &Report, scenario: &str) -> Option<Replay> {
+    let worst = headline::choose(report).basis.worst?;
     let run = report.runs.iter().find(|run| run.seed == worst)?;
     let scenario = Scenario::raw("scenario", scenario);
     let members = scenario.check().ok()?.plan.cluster.slots();

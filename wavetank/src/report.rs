@@ -118,7 +118,7 @@ impl ScenarioReport {
 
     /// Renders the report as a single HTML page that includes `plots`.
     pub fn html(&self, plots: &[Plot]) -> String {
-        let replay = replay::replay_of_worst_run(&self.inner, &self.file, &self.plan_facts);
+        let replay = replay::replay_of_worst_run(&self.inner, &self.file);
         self.inner.html(plots, &self.plan_facts, replay.as_ref())
     }
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use wavetank_config_files::Imported;
-use wavetank_reports::{ScenarioInfo, report::OrderedMap, units};
+use wavetank_reports::{ScenarioInfo, report::OrderedMap, runs_to_confirm, units};
 use wavetank_scenarios::{
     Overrides, Problem, Problems, Source,
     files::{MAX_FILE_BYTES, files_in, read_text},
@@ -216,6 +216,33 @@ impl Scenario {
         self
     }
 
+    /// Sets the number of seeds that confirms the thresholds, unless the scenario or an override
+    /// sets one. If that many runs are expensive, it settles for up to 20.
+    ///
+    /// The number depends only on the scenario, and not on the machine.
+    #[must_use]
+    pub fn with_enough_seeds(self) -> Self {
+        /// The estimated CPU time of all runs, in seconds.
+        const BUDGET: f64 = 10.0;
+        const FEW: u64 = 20;
+        let Some(checked) = self.check().ok().filter(|checked| !checked.sets_seeds) else {
+            return self;
+        };
+        let Some(wanted) = checked.thresholds.iter().map(runs_to_confirm).max() else {
+            return self;
+        };
+        let plan = &checked.plan;
+        let mut cost = crate::estimate_time(plan).as_secs_f64();
+        if crate::unmodeled(plan).time.is_some() || plan.cluster.servers.is_some() {
+            // Assume the worst: each node's work grows with the cluster, as in a hash ring.
+            let nodes = f64::from(plan.cluster.slots());
+            cost += plan.duration as f64 / 1e9 * nodes * (20.0 + nodes) / 4e6;
+        }
+        let affordable = (BUDGET / cost) as u64;
+        let seeds = if wanted <= affordable { wanted.max(FEW) } else { FEW };
+        self.set("seeds", seeds.min(affordable).max(1))
+    }
+
     /// Parses and validates the scenario without running it.
     ///
     /// # Errors
@@ -338,11 +365,19 @@ impl fmt::Debug for Scenario {
 
 /// Returns the scenario metadata for a report.
 pub(crate) fn scenario_info(checked: &wavetank_scenarios::CheckedScenario) -> ScenarioInfo {
+    let facts = facts(&checked.plan);
+    let loss = facts.get("loss").map(|loss| format!(", {loss} packet loss")).unwrap_or_default();
     ScenarioInfo {
+        cluster: format!(
+            "{}, {}{loss}",
+            checked.preset.name,
+            crate::describe::size(&checked.plan.cluster)
+        ),
+        events: crate::describe::events(&checked.plan),
         name: checked.plan.name.clone(),
         hash: checked.hash.clone(),
         description: checked.description.clone(),
-        facts: facts(&checked.plan),
+        facts,
     }
 }
 

@@ -150,7 +150,7 @@ export default async function play(open) {
   check("another server becomes the leader", /^leader node-\d, (?!write outage)/.test(await seek(59)));
   await checkLook(page, "a leader crash", 1400);
   await after(() => type("cluster-consul-raft_multiplier", "1"));
-  check("a lower Raft multiplier shortens the outage", /-\d+%$/.test(await row("Longest write outage")));
+  check("a lower Raft multiplier shortens the outage", /-\d+%$/.test(await row("Write outage")));
   await after(() => type("cluster-consul-version", "1.20"));
   check("a typed version changes the scenario", (await page.evaluate(`${field("cluster-consul-version")}.value`)) === "1.20.0");
   await seek(40);

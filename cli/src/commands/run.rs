@@ -107,7 +107,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         return view::perform(args, name, node, screen);
     }
     interrupt::listen();
-    let scenario = args.source.scenario(name, screen)?;
+    let scenario = args.source.scenario(name, screen)?.with_enough_seeds();
     let checked = scenario.check()?;
     screen.problems(&checked.warnings);
     let (plan, total_runs) = (&checked.plan, checked.plan.seeds as usize);

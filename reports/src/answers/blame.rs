@@ -1,15 +1,15 @@
 //! Explains why a threshold failed: the worst case, the worst sample, or the failing seeds.
 
 use wavetank_sim_core::{
-    metrics,
+    metrics::{self, Metric},
     outcome::{MetricKind, Unit},
     threshold::{Aggregate, Op, Threshold},
 };
 
-use super::{cases, number, troubles::case_metric};
+use super::cases;
 use crate::{
-    report::{LocatedSample, Report, Statistic, ThresholdVerdict},
-    units::brief,
+    report::{LocatedSample, Number, Report, SeedVerdict, Statistic, ThresholdVerdict},
+    units::{brief, number},
 };
 
 /// The cause of a threshold failure.
@@ -33,12 +33,6 @@ pub struct RunLocation {
 }
 
 impl Blame {
-    /// Returns the verdict's low-confidence label, if it has one, and the explanation.
-    pub fn with_confidence(&self, verdict: &ThresholdVerdict) -> String {
-        let words = Some(&self.words).filter(|words| !words.is_empty());
-        verdict.low_confidence.iter().chain(words).cloned().collect::<Vec<_>>().join("; ")
-    }
-
     /// Returns the explanation and the threshold's note, for formats that show no other details.
     pub fn in_full(self, verdict: &ThresholdVerdict) -> Vec<String> {
         let mut lines = vec![self.detail.unwrap_or(self.words), verdict.note.clone()];
@@ -73,6 +67,23 @@ pub fn find(report: &Report, verdict: &ThresholdVerdict) -> Blame {
             words: by_seed(verdict, threshold.as_ref()),
             ..Blame::default()
         })
+}
+
+/// Returns the seed that shows a threshold failure best, unless no run fails by itself.
+pub(super) fn seed(report: &Report, verdict: &ThresholdVerdict) -> Option<u64> {
+    let failed = verdict.by_seed.iter().filter(|run| !run.passed);
+    let size = |run: &SeedVerdict| run.actual.map_or(f64::INFINITY, Number::value);
+    let limit = verdict.threshold().map_or(0.0, |threshold| threshold.value);
+    let excess = |run: &&SeedVerdict| (size(run) - limit).abs().to_bits();
+    let worst = || Some(failed.rev().max_by_key(excess)?.seed);
+    find(report, verdict).location.map(|place| place.seed).or_else(worst)
+}
+
+/// Returns the metric under which the cases of `metric` are recorded.
+fn case_metric(metric: &'static Metric) -> &'static Metric {
+    let is_shared =
+        metric.topic == metrics::FALSE_POSITIVES.topic || metric == &metrics::RESURRECTIONS;
+    if is_shared { &metrics::FALSE_POSITIVES } else { metric }
 }
 
 /// Finds the worst problem behind a health check, or behind the total of all problems.

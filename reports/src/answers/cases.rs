@@ -12,10 +12,7 @@ use wavetank_sim_core::{
 };
 
 use super::blame::RunLocation;
-use crate::{
-    report::Report,
-    units::{number, time},
-};
+use crate::{report::Report, units::time};
 
 /// An incident in a specific run.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -114,24 +111,6 @@ impl Case<'_> {
         };
         format!("{begun} for {}{at_each}", time(whole))
     }
-}
-
-/// Summarizes the cases that are not shown: their number, and how many are unresolved or have a
-/// single observer.
-pub fn summary_of_others(cases: &[Case<'_>], unlisted: u64) -> String {
-    let more = cases.len() as u64 + unlisted;
-    let mut out = format!("{} more", number(more));
-    let lasting = cases.iter().filter(|case| case.incident.until.is_none()).count();
-    let single = cases.iter().filter(|case| case.incident.count == 1).count();
-    // Omit a remark that applies to every case. Missed updates are usually all unresolved.
-    let remarks = [(lasting, "unresolved"), (single, "on a single node")];
-    for (n, how) in remarks.into_iter().filter(|&(n, _)| n > 0 && (n as u64) < more) {
-        out += &format!(", {} {how}", number(n as u64));
-    }
-    if single as u64 == more {
-        out += if more == 1 { ", on a single node" } else { ", each on a single node" };
-    }
-    out
 }
 
 /// Formats a point in time. Times below 1000s are in seconds, ready to pass to `--from`.

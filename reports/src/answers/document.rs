@@ -1,25 +1,23 @@
 //! Converts a report to a document: the main results, followed by all metrics.
 
 use wavetank_sim_core::{
-    metrics::{self, Metric, metric},
+    metrics::{self, Cases, METRICS, Metric, metric},
     outcome::Unit,
 };
 
-use super::{
-    Answer, blame, capitalized, cases, headline, next_steps, problems::MAX_CASES, sentence, verdict,
-};
+use super::{Overview, cases, headline, next_steps, problems::MAX_CASES, table, verdict};
 use crate::{
     document::{Block, Cell, Document, Table, Visibility, html},
     plots::{PlanFacts, Plot},
     replay::Replay,
     report::{
-        CounterSummary, Expectations, NO_DATA, OrderedMap, ProblemKind, Report, Run, Summary,
-        excuses,
+        CounterSummary, Expectations, NO_DATA, OrderedMap, Report, Run, Summary, excuses,
+        stages::{self, STAGES, Stages},
     },
     scorecard,
     stats::Interval,
     terminal::bars::{bars, bins},
-    units::{from_name, human, plural},
+    units::{capitalized, from_name, human},
 };
 
 /// The maximum number of rows in a table.
@@ -29,44 +27,57 @@ impl Report {
     /// Returns the report as a document. `scenario` holds the command-line arguments that identify
     /// the scenario, as in [`next_steps::steps`].
     pub fn document(&self, scenario: Option<&[String]>) -> Document {
-        let answers = super::all(self);
-        let (tone, verdict) = verdict::sentence(self, &answers);
+        let Overview { header, problems, mut results, warnings, tone, verdict } =
+            Overview::of(self);
         let about = &self.scenario;
-        let facts = about.facts.iter().map(|(name, value)| format!("{name}: {value}"));
         let origin =
             [("wavetank", &self.version), ("scenario", &about.hash), ("digest", &self.digest)];
         let mut document = Document {
             title: about.name.clone(),
             tone,
             verdict,
-            facts: facts.chain([runs_and_seeds(self)]).collect(),
+            facts: header,
             sections: Vec::new(),
             origin: origin.map(|(name, value)| (name, value.clone())).to_vec(),
             file: "report.json",
         };
-        let answer_texts = answers.iter().map(|answer| {
-            let sentences = answer.sentences.iter().map(|s| sentence(s)).collect();
-            (answer.subject.to_owned(), answer.tone, sentences)
-        });
-        let statistics = scorecard::main_statistics(&[self]);
-        let table = scorecard::table(&statistics, &[("value", self)]);
-        document.add(Visibility::HtmlOnly, scorecard::TITLE, scorecard::blocks(table, &statistics));
-        document.add(Visibility::NotInText, "", vec![Block::Answers(answer_texts.collect())]);
-        let (problems, symptoms): (Vec<_>, Vec<_>) =
-            answers.iter().partition(|a| a.problem().is_some());
-        for (title, answers) in [("Problems", problems), ("Symptoms", symptoms)] {
-            document.add(
-                Visibility::NotInText,
-                title,
-                answers.into_iter().flat_map(trouble).collect(),
-            );
+        results.retain(|row| !row.is_detail);
+        let worst = self.problems().first().map(|worst| format!("Worst: {}", worst.worst()));
+        let mut thresholds = verdict::thresholds(self);
+        thresholds.head = vec!["threshold".to_owned(), "actual".to_owned()];
+        let metrics_table = |rows| {
+            let mut table = table("metric", rows, true);
+            table.head.pop();
+            table.head.push("key".to_owned());
+            table
+        };
+        document.add(
+            Visibility::NotInText,
+            "Warnings",
+            warnings.into_iter().map(Block::Text).collect(),
+        );
+        for (title, table, note) in [
+            ("Problems", metrics_table(&problems), worst),
+            ("Results", metrics_table(&results), None),
+            ("Thresholds", thresholds, verdict::caveat(self)),
+        ] {
+            let blocks = vec![Block::Table(table), Block::Notes(Vec::from_iter(note))];
+            document.add(Visibility::NotInText, title, blocks);
         }
-        document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(thresholds(self))]);
-        super::real_agents::add_tables(&mut document, self);
-        let steps = next_steps::steps(self, &answers, scenario);
+        let steps = next_steps::steps(self, scenario);
         let steps = steps.iter().flat_map(Block::step).collect();
         document.add(Visibility::NotInText, "Next steps", steps);
         document.add(Visibility::Folded, "", vec![Block::Text(about.description.clone())]);
+        super::real_agents::add_tables(&mut document, self);
+        let periods = self.problems().into_iter().flat_map(|kind| kind.periods());
+        let incidents = METRICS.iter().map(|metric| Block::Table(incidents(self, metric)));
+        document.add(Visibility::Folded, "Worst cases", periods.chain(incidents).collect());
+        if let Some(stages) = Stages::new([(String::new(), self)]) {
+            let stage = STAGES[stages.rows[0].largest];
+            let note = format!("To shorten the {} stage: {}.", stage.name, stage.settings);
+            let blocks = vec![Block::Table(stages.table()), Block::Notes(vec![note])];
+            document.add(Visibility::Folded, "Stages of dns.stale_time", blocks);
+        }
         metrics(&mut document, self);
         document.add(Visibility::Folded, "Expectations", vec![Block::Table(expectations(self))]);
         document.add(Visibility::TextOnly, "Distributions", vec![Block::Table(histograms(self))]);
@@ -90,60 +101,47 @@ impl Report {
 
     /// Renders the HTML report with the given plots and an optional replay. The page embeds the
     /// report as JSON, without the curves and view histories that the plots already show.
-    pub fn html(&self, plots: &[Plot], plan_facts: &PlanFacts, replay: Option<&Replay>) -> String {
+    pub fn html(&self, plots: &[Plot], _plan_facts: &PlanFacts, replay: Option<&Replay>) -> String {
         let mut report = self.clone();
         report.curves = OrderedMap::default();
         report.runs.iter_mut().for_each(|run| run.status_timelines.clear());
         let json = serde_json::to_string(&report).expect("a report is plain data");
-        let headline = headline::choose(self, plan_facts);
+        let headline = headline::choose(self);
         html::render(&self.document(None), plots, &json, Some((&headline, replay)))
     }
 }
 
-/// Returns the worst cases of a problem or symptom, and a summary of the rest.
-fn trouble(answer: &Answer<'_>) -> Vec<Block> {
-    let Some(trouble) = &answer.trouble else {
-        return answer.problem().map(ProblemKind::periods).unwrap_or_default();
-    };
-    let (shown, others) = trouble.cases.split_at(trouble.cases.len().min(MAX_CASES));
+/// Returns the worst incidents behind a counter.
+fn incidents(report: &Report, metric: &'static Metric) -> Table {
+    if report.occurrences(metric) == 0 || metric.wording().cases == Cases::Unlisted {
+        return Table::default();
+    }
     let row = |c: &cases::Case<'_>| {
         // `observers` names up to two nodes. Longer lists go in the help text.
-        let observers = Cell::from(c.observers());
-        let many = c.incident.count > 2;
+        let names = abbreviated_names(&c.incident.observers, c.incident.count);
         vec![
             c.subject().into(),
-            if many {
-                observers.help(abbreviated_names(&c.incident.observers, c.incident.count))
-            } else {
-                observers
-            },
-            Cell::number(c.time(), c.incident.from as f64),
+            Cell::from(c.observers()).help(if c.incident.count > 2 { &names } else { "" }),
             Cell::number(c.seed.to_string(), c.seed as f64),
+            Cell::number(c.time(), c.incident.from as f64),
         ]
     };
-    let name = capitalized(trouble.noun);
-    let table = Table::new(&[&name, "observers", "time", ">seed"], shown.iter().map(row));
-    let more = others.len() as u64 + trouble.unlisted > 0 && !shown.is_empty();
-    let more = more.then(|| cases::summary_of_others(others, trouble.unlisted));
-    vec![Block::Table(table), Block::Notes(more.into_iter().collect())]
+    let name = capitalized(metric.wording().noun);
+    let cases = cases::find(report, metric);
+    Table::new(&[&name, "observers", ">seed", "time"], cases.iter().map(row)).at_most(MAX_CASES)
 }
 
-fn thresholds(report: &Report) -> Table {
-    let rows = report.thresholds.iter().map(|v| {
-        let why = if v.passed { blame::Blame::default() } else { blame::find(report, v) };
-        let words = why.with_confidence(v);
-        // The cell already has the low-confidence label.
-        let label = v.low_confidence.as_deref().unwrap_or_default();
-        let help = why.in_full(v).join("; ");
-        vec![
-            Cell::passed(Some(v.passed)),
-            v.metric.as_str().into(),
-            v.expression.as_str().into(),
-            v.found().into(),
-            Cell::from(words).help(help.trim_end_matches(label).trim_end_matches("; ")),
-        ]
-    });
-    Table::new(&["", "metric", "threshold", ">actual", "details"], rows)
+impl Stages {
+    /// Returns a table of the means, with one row per report.
+    pub fn table(&self) -> Table {
+        let names = STAGES.map(|stage| format!(">{}", capitalized(stage.name)));
+        let head = ["Mean time".to_owned()].into_iter().chain(names).chain([">Total".to_owned()]);
+        let rows = self.rows.iter().map(|row| {
+            let cells = [row.label.clone()].into_iter().chain(row.means.map(stages::time));
+            cells.chain([row.total.clone()]).map(Cell::from).collect()
+        });
+        Table { head: head.collect(), rows: rows.collect(), more: 0 }
+    }
 }
 
 /// Converts an integer interval to floats.
@@ -218,7 +216,7 @@ fn metrics(document: &mut Document, report: &Report) {
 /// Returns the final states of the expectations, summed over all runs.
 fn expectations(report: &Report) -> Table {
     let rows = Expectations::of(&report.runs).0.into_iter().map(|(family, t)| {
-        let number = |n: u64| Cell::number(super::number(n), n as f64);
+        let number = |n: u64| Cell::number(crate::units::number(n), n as f64);
         let excused = number(t.excused()).help(excuses(&t).unwrap_or_default());
         let [expected, met, missed, pending] = [t.expected, t.met, t.missed, t.pending].map(number);
         vec![family.noun.into(), expected, met, missed, excused, pending]
@@ -324,17 +322,4 @@ fn runs(report: &Report) -> Table {
     table.head = [">seed".to_owned()].into_iter().chain(metrics).collect();
     table.head.extend([">effects", "digest"].map(str::to_owned));
     table
-}
-
-/// Describes the seeds, such as `20 seeds`, `3 seeds (7 to 9)` or `seed 7`.
-pub(crate) fn runs_and_seeds(report: &Report) -> String {
-    let seeds = plural(report.runs.len(), "seed");
-    match (report.runs.first(), report.runs.last()) {
-        _ if report.is_real_time() => "real time".to_owned(),
-        (Some(first), Some(last)) if first.seed != 1 && first.seed != last.seed => {
-            format!("{seeds} ({} to {})", first.seed, last.seed)
-        }
-        (Some(only), _) if only.seed != 1 => format!("seed {}", only.seed),
-        _ => seeds,
-    }
 }

@@ -6,20 +6,12 @@ use wavetank_sim_core::{
     outcome::Unit,
 };
 
-use super::{
-    Answer, Concern, FALSE_POSITIVE_RATE, Tone,
-    apps::percentage,
-    discovery, number, only_about,
-    problems::of_runs,
-    sentence,
-    times::{UNFINISHED, is_convergence_notable},
-};
+use super::{Overview, Row, Tone, Value, problems::of_runs, sentence};
 use crate::{
     document::{Headline, MetricByRun},
-    plots::PlanFacts,
-    report::{ProblemKind, Report, RunMetric, Summary},
+    report::{Report, Summary},
     stats::bounds::share_interval,
-    units::{brief, from_name},
+    units::{brief, from_name, number},
 };
 
 impl MetricByRun {
@@ -51,7 +43,6 @@ impl MetricByRun {
         };
         Self {
             metric: metric.name,
-            subject: "",
             help: metric.help,
             unit: crate::units::name(metric.unit),
             words,
@@ -70,165 +61,69 @@ fn how_often(count: u64) -> String {
     }
 }
 
-/// Returns the headline of a report. `plan_facts` provides the partition duration.
-pub fn choose(report: &Report, plan_facts: &PlanFacts) -> Headline {
-    let failure = || {
-        let why = report.unfinished.join("; ");
-        Headline { tone: Tone::Bad, finding: sentence(&why), ..Headline::default() }
-    };
-    if !report.unfinished.is_empty() {
-        return failure();
-    }
-    match report.problems().first() {
-        Some(worst) => problem(report, worst),
-        None => measurement(report, plan_facts).unwrap_or_else(failure),
-    }
-}
+/// The words before the median of a time. Other times start with their label.
+const PHRASES: [(&Metric, &str); 10] = [
+    (&metrics::LOCKS_FAILOVER_TIME, "A lock fails over in"),
+    (&metrics::DNS_STALE_TIME, "DNS returns a dead instance for"),
+    (&metrics::WRITES_OUTAGE, "Writes are unavailable for"),
+    (&metrics::HEAL, "After the partition, the cluster recovers in"),
+    (&metrics::DETECTION_ALL, "All nodes detect a crash in"),
+    (&metrics::DISSEMINATION_T100, "An update reaches all nodes in"),
+    (&metrics::EVENT_T100, "A user event reaches all nodes in"),
+    (&metrics::QUERY_T100, "A query reaches all nodes in"),
+    (&metrics::SILENCES_T100, "A silence reaches all peers in"),
+    (&metrics::CONVERGENCE, "The cluster converges in"),
+];
 
-fn problem(report: &Report, worst: &ProblemKind<'_>) -> Headline {
+/// Returns the headline of a report: the first row of its summary as a sentence.
+pub fn choose(report: &Report) -> Headline {
+    let overview = Overview::of(report);
+    let first = overview.problems.first().or(overview.results.first());
+    let Some(row) = first.filter(|_| report.unfinished.is_empty()) else {
+        let finding = sentence(&report.unfinished.join("; "));
+        return Headline { tone: Tone::Bad, finding, ..Headline::default() };
+    };
+    let mut basis = MetricByRun::of(report, row.metric);
+    let uncertainty = uncertainty(report, row.metric, &basis);
+    let Some(worst) = report.problems().into_iter().next() else {
+        let [before, finding, after] = measurement(row);
+        return Headline { tone: Tone::Plain, before, finding, after, uncertainty, basis };
+    };
+    basis.worst = Some(worst.seed);
     let runs = of_runs(worst.runs as usize, report.runs.len());
-    let basis = MetricByRun::of(report, worst.metric);
-    let basis = MetricByRun { subject: worst.label(), worst: Some(worst.seed), ..basis };
-    let (finding, after) =
-        match worst.cases.first().and_then(|case| case.reason).zip(worst.length()) {
-            Some((reason, length)) => (
-                worst.label().to_owned(),
-                format!(" in {runs}. Worst case: {}, {length}.", reason.text()),
-            ),
-            None => (worst.counted(), format!(" in {runs}: {}.", worst.metric.wording().meaning)),
-        };
-    let uncertainty = uncertainty(report, worst.metric, &basis);
+    let (finding, after) = match row.max {
+        Some(Value::Exact(_, Unit::Count)) | None => {
+            (worst.counted(), format!(" in {runs}: {}.", worst.metric.wording().meaning))
+        }
+        Some(max) if max == row.median => {
+            (row.label.clone(), format!(" in {runs}, for {}.", max.text(true)))
+        }
+        Some(max) => (row.label.clone(), format!(" in {runs}. The worst: {}.", max.text(true))),
+    };
     Headline { tone: Tone::Bad, before: String::new(), finding, after, uncertainty, basis }
 }
 
-/// Returns the headline of a report without problems: the measurement that its scenario is about.
-fn measurement(report: &Report, plan_facts: &PlanFacts) -> Option<Headline> {
-    let mut answers = super::all(report);
-    let has = |metric: &Metric| report.metrics.contains_key(metric.name);
-    answers.retain(|answer| match answer.metric {
-        _ if answer.is_about(&metrics::DETECTION_FIRST) && has(&metrics::DETECTION_ALL) => false,
-        _ if answer.is_about(&metrics::CONVERGENCE) => is_convergence_notable(report),
-        // Without samples, there is no worst run to show.
-        metric => metric.is_some_and(has) && answer.subject != FALSE_POSITIVE_RATE,
-    });
-    let about = |metric: &Metric| answers.iter().find(|answer| answer.is_about(metric));
-    let occurred = |answer: &&Answer<'_>| answer.concern.is_some();
-    let answer = about(discovery::FAILOVER.metric)
-        .or_else(|| about(discovery::STALE.metric))
-        // The length of an outage says more than the number of writes that failed in it.
-        .or_else(|| {
-            about(&metrics::WRITES_FAILED).filter(occurred).and(about(&metrics::WRITES_OUTAGE))
-        })
-        .or_else(|| about(&metrics::HEAL).filter(|_| plan_facts.partition_duration.is_some()))
-        .or_else(|| answers.iter().find(occurred))
-        .or_else(|| {
-            about(&metrics::CONVERGENCE).filter(|_| is_about_starting_members(answers.first()))
-        })
-        .or_else(|| answers.first())?;
-    let metric = answer.metric?;
-    let report = &only_about(report, answer.subject, metric);
-    let basis = MetricByRun { subject: answer.subject, ..MetricByRun::of(report, metric) };
-    let [before, finding, after] = sentence_parts(report, answer, metric, &basis, plan_facts);
-    let uncertainty = uncertainty(report, metric, &basis);
-    Some(Headline { tone: answer.tone, before, finding, after, uncertainty, basis })
-}
-
-/// Returns whether a result is about nodes that start. Convergence matters more in that case,
-/// because dissemination time ignores other nodes that start at the same time.
-fn is_about_starting_members(answer: Option<&Answer<'_>>) -> bool {
-    answer.is_some_and(|a| ["Join", "Restart", "Scaling", "Config change"].contains(&a.subject))
-}
-
-/// Returns the text before the finding, the finding, and the text after it.
-fn sentence_parts(
-    report: &Report,
-    answer: &Answer<'_>,
-    metric: &Metric,
-    basis: &MetricByRun,
-    plan_facts: &PlanFacts,
-) -> [String; 3] {
-    if let Some(times) = &answer.times {
-        let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
-        let [before, finding] = if times.ended_too_soon {
-            let runs = of_runs(never, basis.runs.len());
-            [format!("{}: ", answer.subject), format!("{UNFINISHED} ({runs})")]
-        } else {
-            time_parts(report, answer, metric, times.noun, basis, plan_facts)
-        };
-        return [before, finding, ".".to_owned()];
-    }
-    let runs = match basis.runs.len() {
-        1 => "this run".to_owned(),
-        runs => format!("{runs} runs"),
+/// Returns the text before the typical value, that value, and the text after it. The worst value is
+/// named if it is much worse.
+fn measurement(row: &Row) -> [String; 3] {
+    let phrase = PHRASES.iter().find(|(metric, _)| *metric == row.metric);
+    let phrase = phrase.filter(|_| matches!(row.median, Value::Exact(..) | Value::Over(_)));
+    let before =
+        phrase.map_or_else(|| format!("{}: ", row.label), |(_, words)| format!("{words} "));
+    let after = match (row.median, row.max) {
+        (Value::Exact(median, _) | Value::PerRun(median), Some(Value::Exact(max, _)))
+            if max <= 2.0 * median =>
+        {
+            None
+        }
+        (Value::Exact(..), Some(Value::Never)) => Some("but sometimes never".to_owned()),
+        (Value::Exact(..) | Value::PerRun(_), Some(max)) => {
+            Some(format!("but at worst {}", max.text(true)))
+        }
+        _ => None,
     };
-    let fraction = |whole: &Metric, after: &str| {
-        let finding = format!("{} of {}", percentage(report, metric), whole.noun);
-        [String::new(), finding, format!(" {after}.")]
-    };
-    match &answer.concern {
-        _ if metric == &metrics::SILENCES_LATE => {
-            fraction(&metrics::SILENCES, "reach a peer late or never")
-        }
-        _ if metric == &metrics::NOTIFICATIONS_DUPLICATES => {
-            fraction(&metrics::NOTIFICATIONS, "are sent twice")
-        }
-        Some(Concern::Symptom(symptom)) => [String::new(), symptom.clone(), format!(" in {runs}.")],
-        _ => [format!("{}: ", answer.subject), answer.sentences[0].clone(), ".".to_owned()],
-    }
-}
-
-/// Returns the text before the finding and the finding, for a result that is a time.
-fn time_parts(
-    report: &Report,
-    answer: &Answer<'_>,
-    metric: &Metric,
-    noun: &str,
-    basis: &MetricByRun,
-    plan_facts: &PlanFacts,
-) -> [String; 2] {
-    let never = basis.runs.iter().filter(|run| run.1.is_none()).count();
-    if let Some(parts) = discovery::finding(metric, &basis.words) {
-        return parts;
-    }
-    let is_mixed = report.runs.iter().any(|run| {
-        let samples = || run.metrics.get(basis.metric).into_iter().flat_map(RunMetric::samples);
-        samples().any(|sample| sample.is_none()) && samples().any(|sample| sample.is_some())
-    });
-    let subject = match metric {
-        _ if is_mixed => format!("At least one {noun}"),
-        _ if metric == &metrics::HEAL => {
-            let span = plan_facts.partition_duration.map(|ns| brief(ns as f64, Unit::Nanoseconds));
-            let span = span.map(|span| format!(" of {span}")).unwrap_or_default();
-            format!("After a partition{span}, the cluster")
-        }
-        _ if metric == &metrics::CONVERGENCE => "The cluster".to_owned(),
-        _ if noun == "update" => "An update".to_owned(),
-        _ => format!("A {noun}"),
-    };
-    let (success, failure) = match metric {
-        _ if metric == &metrics::HEAL => ("recovers", UNFINISHED),
-        _ if metric == &metrics::CONVERGENCE => ("converges", UNFINISHED),
-        _ if metric == &metrics::DETECTION_FIRST => ("is detected", "goes undetected"),
-        _ if metric == &metrics::DETECTION_ALL => {
-            ("is detected by all nodes", "goes undetected by some nodes")
-        }
-        _ if metric == &metrics::NOTIFICATIONS_TIME => ("is sent", "is never sent"),
-        _ if [&metrics::DIRECT_T100, &metrics::ENDPOINTS_SYNC_TIME].contains(&metric) => {
-            ("arrives", "never arrives")
-        }
-        _ if metric == &metrics::WRITES_OUTAGE => {
-            return ["Writes are unavailable ".to_owned(), format!("for {}", basis.words)];
-        }
-        _ if answer.times.as_ref().is_some_and(|times| times.is_spread) => {
-            ("reaches all nodes", "fails to reach all nodes")
-        }
-        _ => return [format!("{}: ", answer.subject), basis.words.clone()],
-    };
-    match (never, basis.words.as_str()) {
-        (0, "0s") => [format!("{subject} {success} "), "immediately".to_owned()],
-        (0, time) => [format!("{subject} {success} "), format!("in {time}")],
-        _ => [format!("{subject} "), format!("{failure} in {}", of_runs(never, basis.runs.len()))],
-    }
+    let after = after.map(|worst| format!(", {worst}")).unwrap_or_default();
+    [before, row.median.text(true), after + "."]
 }
 
 /// Returns a sentence that gives the 95% confidence interval of the finding.
@@ -281,44 +176,32 @@ fn uncertainty(report: &Report, metric: &'static Metric, basis: &MetricByRun) ->
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::outcome::{Counter, Outcome, Sample};
+    use wavetank_sim_core::outcome::{Outcome, Sample};
 
     use super::*;
     use crate::ScenarioInfo;
 
     #[test]
-    fn a_percentage_headline_shows_its_own_confidence_interval() {
-        let outcome = |(seed, late)| Outcome {
-            seed,
-            exposure: 1_000_000_000,
-            samples: vec![Sample {
-                metric: &metrics::SILENCES_T100,
-                occurrence: "silence".into(),
-                subject: String::new(),
-                observer: String::new(),
-                time: 0,
-                value: Some(1_000_000),
-            }],
-            counters: [(&metrics::SILENCES, 40), (&metrics::SILENCES_LATE, late)]
-                .map(|(metric, count)| Counter { metric, count })
-                .to_vec(),
-            ..Outcome::default()
-        };
-        let outcomes = [(1, 3), (2, 4), (3, 5)].map(outcome).to_vec();
-        let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
-        let headline = choose(&report, &PlanFacts::default());
-        assert_eq!(headline.finding, "10.0% of silences");
-        assert_eq!(headline.after, " reach a peer late or never.");
-        assert_eq!(headline.uncertainty, "95% CI: 3.9 to 70.2%.");
-    }
-
-    #[test]
-    fn a_headline_about_one_symptom_is_singular() {
-        let counters = vec![Counter { metric: &metrics::LEFT_AS_FAILED, count: 1 }];
-        let outcome =
-            Outcome { seed: 1, exposure: 3_600_000_000_000, counters, ..Outcome::default() };
-        let report = Report::new(ScenarioInfo::default(), vec![outcome], &[]);
-        let headline = choose(&report, &PlanFacts::default());
-        assert_eq!(headline.finding + &headline.after, "1 missed leave in this run.");
+    fn the_headline_names_a_worst_case_that_is_far_from_the_median() {
+        for (slowest, after) in
+            [(Some(1), "."), (Some(58), ", but at worst 58.0s."), (None, ", but sometimes never.")]
+        {
+            let outcome = |(seed, value): (u64, Option<u64>)| Outcome {
+                seed,
+                samples: vec![Sample {
+                    metric: &metrics::DISSEMINATION_T100,
+                    occurrence: "update".into(),
+                    subject: String::new(),
+                    observer: String::new(),
+                    time: 0,
+                    value: value.map(|seconds| seconds * 1_000_000_000),
+                }],
+                ..Outcome::default()
+            };
+            let outcomes = [(1, Some(1)), (2, slowest), (3, Some(1))].map(outcome).to_vec();
+            let headline = choose(&Report::new(ScenarioInfo::default(), outcomes, &[]));
+            assert_eq!(headline.before + &headline.finding, "An update reaches all nodes in 1.00s");
+            assert_eq!(headline.after, after);
+        }
     }
 }

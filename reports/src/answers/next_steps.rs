@@ -2,7 +2,7 @@
 
 use wavetank_sim_core::outcome::Unit;
 
-use super::{Answer, blame, blame::RunLocation};
+use super::{blame, blame::RunLocation};
 use crate::{document::Block, report::Report};
 
 /// A suggested command and its purpose.
@@ -32,7 +32,7 @@ const MAX_RUNS: u64 = 10_000;
 /// `scenario` holds the `wavetank run` arguments that identify the scenario and its overrides.
 /// `None` means the resolved scenario in the results directory. An empty slice means that no
 /// command can repeat the runs, so there are no steps.
-pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]>) -> Vec<Step> {
+pub fn steps(report: &Report, scenario: Option<&[String]>) -> Vec<Step> {
     let resolved = ["scenario.yaml".to_owned()];
     let scenario = scenario.unwrap_or(&resolved);
     if scenario.is_empty() || report.is_real_time() {
@@ -43,17 +43,20 @@ pub fn steps(report: &Report, answers: &[Answer<'_>], scenario: Option<&[String]
         Step { why, command: command.chain(scenario.iter().cloned()).chain(options).collect() }
     };
     let mut steps = Vec::new();
-    if let Some(place) = worst_location(report, answers) {
+    if let Some(place) = worst_location(report) {
         let why = match place.about.as_str() {
             "" => format!("Explain seed {}:", place.seed),
             about => format!("Explain {about}:"),
         };
         steps.push(step(why, "explain", place.options()));
     }
-    if report.thresholds.is_empty() {
+    if report.thresholds.is_empty() && report.runs.len() == 1 {
+        let options = vec!["--seeds".to_owned(), "20".to_owned()];
+        steps.push(step("Run more seeds:".to_owned(), "run", options));
+    } else if report.thresholds.is_empty() {
         let mut options = vec!["--require".to_owned(), "problems: count == 0".to_owned()];
         let ran = report.runs.first().map(|first| (first.seed, report.runs.len() as u64));
-        let seeds = ran.filter(|ran| *ran != (1, 1)).and_then(|(first, n)| seeds_option(first, n));
+        let seeds = ran.and_then(|(first, n)| seeds_option(first, n));
         options.extend(seeds.into_iter().flat_map(|seeds| ["--seeds".to_owned(), seeds]));
         steps.push(step("Add a threshold:".to_owned(), "run", options));
     } else if let Some(seeds) = seeds_to_decide(report) {
@@ -83,34 +86,20 @@ impl RunLocation {
 
 /// Returns the location to investigate: the run with the worst problem, or else the cause of a failed
 /// threshold.
-fn worst_location(report: &Report, answers: &[Answer<'_>]) -> Option<RunLocation> {
+fn worst_location(report: &Report) -> Option<RunLocation> {
     let in_run = |seed| RunLocation { seed, ..RunLocation::default() };
-    if let Some(worst) = answers.iter().find_map(Answer::problem) {
+    if let Some(worst) = report.problems().first() {
         return Some(in_run(worst.seed));
     }
-    let failed = || report.thresholds.iter().filter(|t| !t.passed);
-    let family = |metric: &str| metric.split('.').next().map(str::to_owned);
-    let is_related = |metric: &str| failed().any(|t| family(&t.metric) == family(metric));
-    let place = |answer: &Answer<'_>| Some(answer.trouble.as_ref()?.cases.first()?.location());
-    let failed_run = || {
-        let mut runs =
-            failed().filter(|t| t.unit() != Unit::BytesPerSecond).flat_map(|t| &t.by_seed);
-        runs.find(|run| !run.passed).map(|run| in_run(run.seed))
-    };
-    failed()
-        .find_map(|verdict| blame::find(report, verdict).location)
-        .or_else(|| {
-            answers
-                .iter()
-                .filter(|answer| answer.metric.is_some_and(|m| is_related(m.name)))
-                .find_map(place)
-        })
-        .or_else(failed_run)
+    // `explain` has nothing to say about bandwidth.
+    let mut failed = report.thresholds.iter().filter(|t| !t.passed && !t.fails_only_strictly());
+    let verdict = failed.find(|t| t.unit() != Unit::BytesPerSecond)?;
+    blame::find(report, verdict).location.or_else(|| blame::seed(report, verdict).map(in_run))
 }
 
 /// Returns a `--seeds` value that is likely to settle the verdict. If any threshold fails, passing
 /// thresholds are ignored because they cannot change the verdict.
-fn seeds_to_decide(report: &Report) -> Option<String> {
+pub(super) fn seeds_to_decide(report: &Report) -> Option<String> {
     let deciding = report.thresholds.iter().filter(|t| t.passed == report.passed());
     let more = deciding.filter_map(|t| t.more_seeds).max()?;
     let all = report.runs.len() as u64 + more;

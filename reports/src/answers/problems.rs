@@ -1,22 +1,16 @@
-//! The rows and tables of the [list of problems](Report::problems).
+//! The descriptions of the [list of problems](Report::problems).
 
 use wavetank_sim_core::metrics::{self, Metric};
 
-use super::{Answer, Concern, Tone, capitalized, document::abbreviated_names, number};
+use super::{capitalized, document::abbreviated_names};
 use crate::{
     document::{Block, Cell, Table},
-    report::{ProblemCase, ProblemKind, Report},
-    units::{plural, time, uncapitalized},
+    report::{ProblemCase, ProblemKind},
+    units::{number, plural, time, uncapitalized},
 };
 
 /// The maximum number of cases listed for one problem.
 pub(crate) const MAX_CASES: usize = 20;
-
-/// The health checks whose periods a symptom also counts.
-const REPEATS: [[&Metric; 2]; 2] = [
-    [&metrics::EXITS_CHECK, &metrics::AGENT_SHUTDOWNS],
-    [&metrics::QUORUM_CHECK, &metrics::RING_QUORUM_LOST],
-];
 
 /// The health checks whose nodes are those with the wrong view, and not those with the fault.
 const OF_VIEWS: [&Metric; 6] = [
@@ -27,29 +21,6 @@ const OF_VIEWS: [&Metric; 6] = [
     &metrics::SILENCES_CHECK,
     &metrics::ENDPOINTS_CHECK,
 ];
-
-/// Returns one row for each kind of problem, worst first. A row replaces the result in `others`
-/// that counts the same problem, and keeps its cases and details.
-pub(super) fn all<'a>(report: &'a Report, others: &mut Vec<Answer<'a>>) -> Vec<Answer<'a>> {
-    let row = |kind: ProblemKind<'a>| {
-        let is_same = |other: &Answer<'_>| other.is_about(kind.metric) && other.concern.is_some();
-        let old = others.iter().position(is_same).map(|i| others.remove(i)).unwrap_or_default();
-        others.retain(|other| other.metric.is_none_or(|m| !REPEATS.contains(&[kind.metric, m])));
-        let worst = kind.cases.first().map_or_else(|| kind.worst(), |case| kind.in_full(case));
-        let runs = of_runs(kind.runs as usize, report.runs.len());
-        let first = format!("{} in {runs}; worst: {worst}", number(kind.count));
-        Answer {
-            subject: kind.label(),
-            metric: Some(kind.metric),
-            tone: Tone::Bad,
-            sentences: [first].into_iter().chain(old.sentences.into_iter().skip(1)).collect(),
-            times: None,
-            trouble: old.trouble,
-            concern: Some(Concern::Problem(kind)),
-        }
-    };
-    report.problems().into_iter().map(row).collect()
-}
 
 /// `8 of 20 runs`, `all 20 runs`, `this run`.
 pub(super) fn of_runs(some: usize, all: usize) -> String {
@@ -76,23 +47,14 @@ impl ProblemKind<'_> {
         plural(number(self.count), self.metric.wording().noun)
     }
 
-    /// Returns how long the worst case lasted, if it has a length.
-    pub fn length(&self) -> Option<String> {
-        length(self.cases.first()?)
-    }
-
     /// Describes the worst case, as in `dc1: no quorum (node-1, node-2) at 30s, seed 3`.
     pub fn worst(&self) -> String {
-        let what = self.cases.first().map(|case| self.describe(case));
+        let what = self.cases.first().map(|case| {
+            // The row of a health check already gives the length.
+            let length = length(case).filter(|_| case.reason.is_none());
+            self.describe(case) + &length.map(|time| format!(" for {time}")).unwrap_or_default()
+        });
         format!("{}, seed {}", what.as_deref().unwrap_or(self.metric.wording().meaning), self.seed)
-    }
-
-    /// Describes a case with its length and deadline.
-    pub(crate) fn in_full(&self, case: &ProblemCase<'_>) -> String {
-        let mut text = self.describe(case);
-        text.extend(length(case).map(|length| format!(" for {length}")));
-        text.extend(case.deadline.map(|deadline| format!(", deadline {}", time(deadline))));
-        format!("{text}, seed {}", case.seed)
     }
 
     /// Describes a case, as in `dc1: no quorum (node-1, node-2) at 30s`.

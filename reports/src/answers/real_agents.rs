@@ -5,30 +5,28 @@ use wavetank_sim_core::{
     outcome::{RealAgent, Unit},
 };
 
-use super::{
-    Answer, count,
-    document::{MAX_ROWS, abbreviated_names},
-    gauge, number,
-    times::Timing,
-};
+use super::document::{MAX_ROWS, abbreviated_names};
 use crate::{
     document::{Block, Cell, Document, Table, Visibility},
     report::Report,
-    terminal::Tone,
-    units::{brief, human, time},
+    units::{human, time},
 };
-
-pub(super) const AGENTS: &str = "Real agents";
-pub(super) const SUSPICIONS: &str = "Agent suspicions";
-pub(super) const BANDWIDTH: &str = "Agent bandwidth";
-pub(super) const LAG: &str = metrics::REAL_LAG.wording().label;
-pub(super) const REFUTATION: Timing =
-    Timing::new(&metrics::REAL_REFUTATION, "suspicion", "to refute a suspicion");
 
 impl Report {
     /// Returns whether the report comes from `wavetank serve`. Such a run cannot be reproduced.
     pub fn is_real_time(&self) -> bool {
         self.runs.iter().any(|run| run.real_agents.is_some())
+    }
+
+    /// Returns the signs that a run in real time did not test the agents as intended.
+    pub(super) fn real_agent_warnings(&self) -> impl Iterator<Item = String> {
+        let is_empty = self.is_real_time() && agents(self).next().is_none();
+        let lag = self.view(&metrics::REAL_LAG).max();
+        let lag = lag.filter(|_| self.occurrences(&metrics::REAL_LAG) > 0).map(|lag| {
+            let lag = time(lag as u64);
+            format!("The simulation fell up to {lag} behind the clock, so times may be inflated.")
+        });
+        is_empty.then(|| "No real agent joined.".to_owned()).into_iter().chain(lag)
     }
 }
 
@@ -40,59 +38,12 @@ fn status(agent: &RealAgent) -> String {
     format!("{:?}", agent.status).to_lowercase()
 }
 
-/// Returns the results for real agents, or nothing unless the run was in real time.
-pub(super) fn all(report: &Report) -> Vec<Answer<'_>> {
-    if !report.is_real_time() {
-        return Vec::new();
-    }
+/// Names the real agents and their final status, if any joined.
+pub(super) fn joined(report: &Report) -> Option<String> {
     let describe = |agent: &RealAgent| format!("{} ({})", agent.name, status(agent));
     let names: Vec<String> = agents(report).map(describe).collect();
-    if names.is_empty() {
-        let answer = Answer::new(AGENTS, None, "none joined".to_owned());
-        return vec![answer.with_warning("no real agent joined".to_owned()), lag(report)];
-    }
-    let [sent, received] = [&metrics::REAL_BANDWIDTH_SENT, &metrics::REAL_BANDWIDTH_RECEIVED]
-        .map(|metric| brief(gauge(report, metric).map_or(0.0, |g| g.mean), Unit::BytesPerSecond));
-    let bandwidth = format!("{sent} sent and {received} received per agent");
-    vec![
-        REFUTATION.answer(report),
-        Answer::new(
-            AGENTS,
-            None,
-            format!("{} joined: {}", names.len(), abbreviated_names(&names, names.len() as u64)),
-        ),
-        suspicions(report),
-        Answer::new(BANDWIDTH, Some(&metrics::REAL_BANDWIDTH_SENT), bandwidth),
-        lag(report),
-    ]
-}
-
-fn suspicions(report: &Report) -> Answer<'_> {
-    let firsts = agents(report).filter_map(|a| Some((a.suspicions.first()?.suspected_ns, &a.name)));
-    let Some((at, name)) = firsts.min() else {
-        return Answer {
-            tone: Tone::Good,
-            ..Answer::new(SUSPICIONS, Some(&metrics::REAL_SUSPICIONS), number(0))
-        };
-    };
-    let all = number(count(report, &metrics::REAL_SUSPICIONS));
-    let text = format!("{all} (first: {name} at {})", time(at));
-    Answer::new(SUSPICIONS, Some(&metrics::REAL_SUSPICIONS), text)
-}
-
-fn lag(report: &Report) -> Answer<'_> {
-    let Some(lag) = gauge(report, &metrics::REAL_LAG) else { return Answer::default() };
-    let max = brief(lag.max, Unit::Nanoseconds);
-    if report.occurrences(&metrics::REAL_LAG) == 0 {
-        return Answer::new(
-            LAG,
-            Some(&metrics::REAL_LAG),
-            format!("at most {max} behind the clock"),
-        );
-    }
-    let metrics::Wording { noun, meaning, .. } = metrics::REAL_LAG.wording();
-    let text = format!("up to {max} behind the clock, so {meaning}");
-    Answer::new(LAG, Some(&metrics::REAL_LAG), text).with_warning(noun.to_owned())
+    let list = abbreviated_names(&names, names.len() as u64);
+    (!names.is_empty()).then(|| format!("Real agents: {list}."))
 }
 
 /// Adds tables of the real agents and of their suspicions.
@@ -109,7 +60,7 @@ pub(super) fn add_tables(document: &mut Document, report: &Report) {
     };
     let head = ["agent", "address", "status", ">joined", ">sent", ">received"];
     let table = Table::new(&head, agents(report).map(agent)).at_most(MAX_ROWS);
-    document.add(Visibility::Folded, AGENTS, vec![Block::Table(table)]);
+    document.add(Visibility::Folded, "Real agents", vec![Block::Table(table)]);
     let rows = agents(report).flat_map(|agent| {
         agent.suspicions.iter().map(|s| {
             let times = [Some(s.suspected_ns), s.dead_ns, s.refuted_ns];
@@ -118,5 +69,9 @@ pub(super) fn add_tables(document: &mut Document, report: &Report) {
         })
     });
     let table = Table::new(&["agent", ">suspected", ">declared dead", ">refuted"], rows);
-    document.add(Visibility::Folded, SUSPICIONS, vec![Block::Table(table.at_most(MAX_ROWS))]);
+    document.add(
+        Visibility::Folded,
+        "Agent suspicions",
+        vec![Block::Table(table.at_most(MAX_ROWS))],
+    );
 }

@@ -1,93 +1,101 @@
-//! The overall verdict: the last line of the terminal summary and the first line of other formats.
+//! The thresholds and the overall verdict of a summary.
 
-use wavetank_sim_core::metrics::ALL_PROBLEMS;
+use wavetank_sim_core::{metrics, threshold::Aggregate};
 
-use super::{Answer, Concern, Tone, capitalized};
+use super::{Row, Tone, blame, next_steps::seeds_to_decide};
 use crate::{
-    report::{NO_DATA, Report, ThresholdVerdict},
-    units::plural,
+    document::{Cell, Table},
+    report::{Report, ThresholdVerdict},
+    units::{number, plural, uncapitalized},
 };
 
-/// The maximum number of failed metrics that the verdict names.
-const MAX_NAMED: usize = 3;
-
-/// The overall result of a report. No field has a final period.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
-    /// Good if all thresholds pass, bad if any fails or runs are missing, and plain without
-    /// thresholds.
-    pub tone: Tone,
-    /// The outcome in a few words, such as `1 of 2 thresholds failed`.
-    pub outcome: String,
-    /// The reason for a failure: the failed metrics, or the runs that are missing.
-    pub cause: Option<String>,
-    /// The names of the problems, worst first.
-    pub problems: Vec<String>,
-    /// The signs that the scenario did not run as written.
-    pub warnings: Vec<String>,
+/// Returns the tone and the text of the verdict.
+pub(super) fn of(
+    report: &Report,
+    problems: &[Row],
+    results: &[Row],
+    warnings: usize,
+) -> (Tone, String) {
+    let (all, failed) =
+        (&report.thresholds, report.thresholds.iter().filter(|t| !t.passed).count());
+    let thresholds = plural(all.len(), "threshold");
+    if !report.unfinished.is_empty() {
+        // The thresholds were evaluated on partial data.
+        return (Tone::Bad, format!("incomplete results: {}", report.unfinished.join("; ")));
+    } else if failed > 0 {
+        return (Tone::Bad, format!("{failed} of {thresholds} failed"));
+    }
+    // An outage that ends within the protocol's deadline is no problem, but users notice it.
+    let outage = results.iter().find(|row| row.metric == &metrics::WRITES_OUTAGE);
+    let outage = outage.and_then(|row| Some((uncapitalized(&row.label), row.max?.text(false))));
+    let found = match (problems.len(), warnings, outage) {
+        (0, 0, None) => None,
+        (0, 0, Some((label, max))) => Some(format!("a {label} (max {max})")),
+        (0, warnings, _) => Some(plural(warnings, "warning")),
+        (problems, ..) => Some(plural(problems, "problem")),
+    };
+    match (all.len(), found) {
+        (0, None) => (Tone::Plain, "no problems found".to_owned()),
+        (0, Some(found)) => (Tone::Plain, format!("finished with {found}")),
+        (n, None) => (Tone::Good, format!("{n} of {thresholds} met; no problems found")),
+        (n, Some(found)) => (Tone::Good, format!("{n} of {thresholds} met, with {found}")),
+    }
 }
 
-impl Verdict {
-    /// Returns the verdict on a report and its results.
-    pub fn of(report: &Report, answers: &[Answer<'_>]) -> Self {
-        let all = report.thresholds.len();
-        let thresholds = plural(all, "threshold");
-        let mut failed: Vec<_> = report.thresholds.iter().filter(|t| !t.passed).collect();
-        let (tone, outcome, cause) = if !report.unfinished.is_empty() {
-            // If runs are missing, the thresholds were evaluated on partial data.
-            failed.clear();
-            (Tone::Bad, "incomplete results".to_owned(), Some(report.unfinished.join("; ")))
-        } else if !failed.is_empty() {
-            let outcome = format!("{} of {thresholds} failed", failed.len());
-            // The verdict names the problems anyway.
-            failed.retain(|t| t.metric != ALL_PROBLEMS.name || report.problems().is_empty());
-            failed.dedup_by_key(|t| &t.metric);
-            let more = failed.split_off(failed.len().min(MAX_NAMED)).len();
-            let mut names = failed.iter().map(|t| failed_name(t)).collect::<Vec<_>>().join(", ");
-            if more > 0 {
-                names += &format!(" and {}", plural(more, "more metric"));
+/// Returns the table of thresholds.
+pub(crate) fn thresholds(report: &Report) -> Table {
+    let row = |verdict: &ThresholdVerdict| {
+        let tone = if verdict.passed { Tone::Good } else { Tone::Bad };
+        let text = format!("{} {}: {}", tone.mark().0, verdict.metric, verdict.expression);
+        vec![Cell::new(text, tone), actual(report, verdict).into()]
+    };
+    Table::new(&["Thresholds", ""], report.thresholds.iter().map(row))
+}
+
+/// Describes the measured value, and where a failure occurred.
+fn actual(report: &Report, verdict: &ThresholdVerdict) -> String {
+    let Some(threshold) = verdict.threshold() else { return verdict.found() };
+    let view = report.view(threshold.metric);
+    let is_total = threshold.aggregate == Aggregate::Count && report.runs.len() > 1;
+    let value = match verdict.actual {
+        // The note says why there is no data.
+        None if verdict.by_seed.is_empty() => return verdict.note.clone(),
+        None => {
+            let max = Row::of(report, threshold.metric).and_then(|row| row.max);
+            let max = max.map_or_else(|| verdict.found(), |max| max.text(true));
+            match [view.missing(), view.count()].map(number) {
+                [_, all] if all == "1" => max,
+                [some, all] => format!("{max} in {some} of {all}"),
             }
-            (Tone::Bad, outcome, Some(names).filter(|names| !names.is_empty()))
-        } else if all == 0 {
-            (Tone::Plain, "no thresholds set".to_owned(), None)
-        } else {
-            (Tone::Good, format!("{all} of {thresholds} met"), None)
-        };
-        let problems = answers.iter().filter_map(|answer| Some(answer.problem()?.name())).collect();
-        let warnings = answers.iter().filter_map(|answer| match &answer.concern {
-            Some(Concern::Warning(warning)) => Some(warning.clone()),
-            _ => None,
-        });
-        Self { tone, outcome, cause, problems, warnings: warnings.collect() }
-    }
-
-    /// Returns the complete verdict.
-    pub fn text(&self) -> String {
-        self.text_with(usize::MAX)
-    }
-
-    /// Returns the verdict with at most `most` problems.
-    pub(crate) fn text_with(&self, most: usize) -> String {
-        let mut text = self.outcome.clone();
-        text.extend(self.cause.as_ref().map(|cause| format!(": {cause}")));
-        // "No problems found" would contradict a failure.
-        if self.tone != Tone::Bad || !self.problems.is_empty() {
-            text += &format!("; {}", name_problems(&self.problems, most));
         }
-        if !self.warnings.is_empty() {
-            text += &format!("; warning: {}", self.warnings.join(", "));
-        }
-        text
+        Some(actual) if is_total && actual.value() > 0.0 => format!("{} in total", verdict.found()),
+        Some(_) => verdict.found(),
+    };
+    if verdict.fails_only_strictly() {
+        return format!("{value} (low confidence)");
     }
+    let is_placed = !verdict.passed && report.runs.len() > 1;
+    let seed = is_placed.then(|| blame::seed(report, verdict)).flatten();
+    seed.map_or(value.clone(), |seed| format!("{value} (seed\u{a0}{seed})"))
+}
 
-    /// Returns the word that starts the last line of the terminal summary.
-    pub fn status(&self) -> &'static str {
-        match self.tone {
-            Tone::Good => "PASS",
-            Tone::Bad => "FAIL",
-            Tone::Plain => "DONE",
-        }
+/// Returns one line about the thresholds whose low confidence could change the verdict.
+pub(crate) fn caveat(report: &Report) -> Option<String> {
+    let is_passing = |t: &ThresholdVerdict| t.passed || t.fails_only_strictly();
+    let passes = report.thresholds.iter().all(is_passing);
+    let mut deciding = report.thresholds.iter().filter(|t| is_passing(t) == passes);
+    if !passes && deciding.clone().any(|t| t.low_confidence.is_none()) {
+        return None;
     }
+    let runs = plural(number(report.runs.len() as u64), "run");
+    if let Some(seeds) = seeds_to_decide(report) {
+        let word = if passes { "Passed" } else { "Failed" };
+        return Some(format!("{word} on {runs}. Use --seeds {seeds} to confirm."));
+    }
+    deciding.find_map(|t| {
+        let why = t.low_confidence.as_ref()?.trim_start_matches("low confidence: ");
+        Some(format!("Low confidence in {}: {why}.", t.metric))
+    })
 }
 
 /// Names the first `most` problems, or says that there are none.
@@ -101,12 +109,6 @@ pub fn name_problems(names: &[String], most: usize) -> String {
     }
 }
 
-/// Returns the verdict's tone and its capitalized text, without a final period.
-pub fn sentence(report: &Report, answers: &[Answer<'_>]) -> (Tone, String) {
-    let verdict = Verdict::of(report, answers);
-    (verdict.tone, capitalized(&verdict.text()))
-}
-
 /// Returns a phrase such as `both thresholds pass`.
 pub(crate) fn all_hold(all: usize) -> String {
     match all {
@@ -114,10 +116,4 @@ pub(crate) fn all_hold(all: usize) -> String {
         2 => "both thresholds pass".to_owned(),
         _ => format!("all {all} thresholds pass"),
     }
-}
-
-/// Returns the metric of a failed threshold, marked if it had nothing to measure.
-fn failed_name(verdict: &ThresholdVerdict) -> String {
-    let metric = &verdict.metric;
-    if verdict.by_seed.is_empty() { format!("{metric} ({NO_DATA})") } else { metric.clone() }
 }

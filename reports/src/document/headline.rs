@@ -27,9 +27,6 @@ pub struct Headline {
 pub struct MetricByRun {
     /// The metric name.
     pub metric: &'static str,
-    /// The label of the result, if only its samples are included. See
-    /// [`crate::answers::only_about`].
-    pub subject: &'static str,
     /// The metric's description.
     pub help: &'static str,
     /// The unit, as written in report files.

@@ -111,7 +111,7 @@ fn keep_units(text: Cow<'_, str>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::{metrics, outcome::Counter, threshold::Threshold};
+    use wavetank_sim_core::threshold::Threshold;
 
     use crate::{
         plots::{self, Inputs, PlanFacts},
@@ -150,18 +150,6 @@ mod tests {
         let page = rendered(&report("</script><script>alert(1)</script><b title=\"", &[]));
         assert!(!page.contains("<script>alert"));
         assert!(!page.contains("<b title"));
-    }
-
-    #[test]
-    fn key_operations_are_shown_only_if_one_failed() {
-        let page = |count| {
-            let shape = synthetic::Shape { nodes: 8, runs: 1, misses: false };
-            let mut outcomes = synthetic::outcomes(shape);
-            outcomes[0].counters.push(Counter { metric: &metrics::KEYS_FAILED, count });
-            rendered(&Report::new(ScenarioInfo::default(), outcomes, &[]))
-        };
-        let row = "<h3>Failed key change</h3><p>1 in this run; worst: a key operation failed";
-        assert!(page(1).contains(row) && !page(0).contains("<h3>Failed key change</h3>"));
     }
 
     #[test]

@@ -11,7 +11,8 @@ const MAX_ROWS: usize = 200;
 
 pub(super) fn render(document: &Document) -> String {
     let Document { title, tone, verdict, facts, sections, origin, file } = document;
-    let mut out = format!("## {} {}\n\n**{}.**\n\n", tone.emoji(), escape(title), escape(verdict));
+    let verdict = crate::units::capitalized(verdict);
+    let mut out = format!("## {} {}\n\n**{}.**\n\n", tone.emoji(), escape(title), escape(&verdict));
     if !facts.is_empty() {
         let facts: Vec<String> = facts.iter().map(|fact| escape(fact)).collect();
         let _ = writeln!(out, "{}\n", facts.join(" · "));
@@ -50,12 +51,6 @@ fn section(out: &mut String, section: &Section, file: &str) {
             Block::Notes(notes) => {
                 for note in notes {
                     let _ = writeln!(out, "- {}", escape(note));
-                }
-            }
-            Block::Answers(answers) => {
-                for (subject, _, sentences) in answers {
-                    let text = escape(&sentences.join(" "));
-                    let _ = writeln!(out, "- **{}**: {text}", escape(subject));
                 }
             }
             Block::Table(table) => {

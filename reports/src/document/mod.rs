@@ -75,8 +75,6 @@ pub enum Block {
     Text(String),
     /// Footnotes, one per line.
     Notes(Vec<String>),
-    /// Labeled results, each with a tone and complete sentences.
-    Answers(Vec<(String, Tone, Vec<String>)>),
     /// A table.
     Table(Table),
     /// A code block: the language and the code.
@@ -88,7 +86,6 @@ impl Block {
         match self {
             Self::Text(text) | Self::Code(_, text) => text.is_empty(),
             Self::Notes(notes) => notes.is_empty(),
-            Self::Answers(answers) => answers.is_empty(),
             Self::Table(table) => table.rows.is_empty(),
         }
     }

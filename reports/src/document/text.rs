@@ -1,7 +1,7 @@
 //! Renders a document as terminal text, to be printed before the summary.
 
 use super::{Block, Document, Visibility};
-use crate::terminal::{TextPage, Tone, style};
+use crate::terminal::{TextPage, style};
 
 /// The maximum number of table rows. The report files contain the rest.
 const MAX_ROWS: usize = 60;
@@ -25,16 +25,6 @@ impl TextPage {
                     Block::Notes(notes) => {
                         for note in notes {
                             self.paragraph(2, style::FAINT, note);
-                        }
-                    }
-                    Block::Answers(answers) => {
-                        for (subject, tone, sentences) in answers {
-                            let style = if *tone == Tone::Bad { style::RED } else { style::NONE };
-                            self.paragraph(
-                                2,
-                                style,
-                                &format!("{subject}: {}", sentences.join(" ")),
-                            );
                         }
                     }
                     Block::Table(table) => {

@@ -9,7 +9,7 @@ use wavetank_sim_core::sanitize::{sanitize_line, sanitize_plain};
 
 use super::RenderOptions;
 use crate::{
-    answers::{self, blame, next_steps},
+    answers::{blame, next_steps},
     report::{Report, ThresholdVerdict},
 };
 
@@ -52,7 +52,7 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     }
     let (all, bad) = (report.thresholds.len(), failed.len());
     if bad > 0 {
-        for step in next_steps::steps(report, &answers::all(report), options.scenario.as_deref()) {
+        for step in next_steps::steps(report, options.scenario.as_deref()) {
             if let Some(words) = next_steps::shell_words(&step.command) {
                 let _ = writeln!(out, "{} {}", sanitize_line(&step.why), words.join(" "));
             }

@@ -6,7 +6,7 @@ use wavetank_sim_core::{expectation::Tally, sanitize::sanitize_json};
 
 use super::RenderOptions;
 use crate::{
-    answers::{self, Answer, next_steps, verdict},
+    answers::{Overview, Row, next_steps},
     report::{
         Expectations, OrderedMap, Report, Run, RunCurve, ScenarioInfo, Summary, ThresholdVerdict,
     },
@@ -23,7 +23,7 @@ struct ReportJson<'a> {
     passed: bool,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     unfinished: &'a [String],
-    in_short: InShort<'a>,
+    in_short: InShort,
     metrics: &'a OrderedMap<Summary>,
     expectations: OrderedMap<Tally>,
     thresholds: &'a [ThresholdVerdict],
@@ -34,10 +34,10 @@ struct ReportJson<'a> {
 /// The verdict and main results as text. These are derived from the other fields and ignored when a
 /// report is read.
 #[derive(Serialize)]
-struct InShort<'a> {
+struct InShort {
     verdict: String,
     problems: Vec<ProblemJson>,
-    answers: Vec<Answer<'a>>,
+    results: Vec<RowJson>,
     next: Vec<NextStep>,
 }
 
@@ -49,6 +49,15 @@ struct ProblemJson {
     runs: u64,
     /// The seed of the worst case.
     seed: u64,
+}
+
+/// One row of the summary's results.
+#[derive(Serialize)]
+struct RowJson {
+    metric: &'static str,
+    label: String,
+    median: String,
+    max: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -75,21 +84,31 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
     })
 }
 
-fn in_short<'a>(report: &'a Report, options: &RenderOptions) -> InShort<'a> {
-    let answers = answers::all(report);
+fn in_short(report: &Report, options: &RenderOptions) -> InShort {
+    let overview = Overview::of(report);
     let scenario = options.scenario.as_deref().filter(|_| options.folder.is_none());
-    let next = next_steps::steps(report, &answers, scenario).into_iter().filter_map(|step| {
+    let next = next_steps::steps(report, scenario).into_iter().filter_map(|step| {
         let words = next_steps::shell_words(&step.command)?;
         Some(NextStep { why: step.why, command: words.join(" ") })
     });
-    let problems = answers.iter().filter_map(Answer::problem).map(|kind| ProblemJson {
+    let problems = report.problems().into_iter().map(|kind| ProblemJson {
         metric: kind.metric.name,
         count: kind.count,
         runs: kind.runs,
         seed: kind.seed,
     });
-    let verdict = verdict::sentence(report, &answers).1;
-    InShort { verdict, problems: problems.collect(), next: next.collect(), answers }
+    let row = |Row { metric, label, median, max, .. }| RowJson {
+        metric: metric.name,
+        label,
+        median: median.text(true),
+        max: max.map(|max| max.text(true)),
+    };
+    InShort {
+        verdict: crate::units::capitalized(&overview.verdict),
+        problems: problems.collect(),
+        results: overview.results.into_iter().map(row).collect(),
+        next: next.collect(),
+    }
 }
 
 /// Serializes any value in the layout of `report.json`.

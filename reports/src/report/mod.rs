@@ -27,7 +27,7 @@ use wavetank_sim_core::{
 use self::dissemination::Delays;
 use crate::{json, stats::Interval, units};
 
-pub(crate) use build::{MEDIAN, P99, depends_on_maximum};
+pub(crate) use build::{MEDIAN, depends_on_maximum};
 pub(crate) use evidence::excuses;
 pub use evidence::{Expectations, NO_DATA};
 pub use number::Number;
@@ -80,7 +80,13 @@ pub struct ScenarioInfo {
     /// Description; may be empty.
     #[serde(default)]
     pub description: String,
-    /// Short facts to show below the title, such as `nodes` → `64`.
+    /// The product, size and network, such as `consul-lan, 50 nodes, 1% packet loss`.
+    #[serde(default)]
+    pub cluster: String,
+    /// The first timeline events as sentences, such as `At 30s, crash zone a (20 nodes).`
+    #[serde(default)]
+    pub events: String,
+    /// Single facts by name, such as `nodes` → `64`.
     #[serde(default)]
     pub facts: OrderedMap<String>,
 }

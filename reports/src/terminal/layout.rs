@@ -13,7 +13,7 @@
 
 use super::{
     TextPage, Tone,
-    lines::{columns, without_controls},
+    lines::{columns, without_controls, wrap},
     style,
 };
 use crate::{answers::next_steps::shell_words, document::Table};
@@ -22,7 +22,10 @@ impl TextPage {
     /// Adds the lines that say what was simulated. The first is bold.
     pub fn header(&mut self, lines: &[String]) {
         for (i, line) in lines.iter().filter(|line| !line.is_empty()).enumerate() {
-            self.paragraph(0, if i == 0 { style::BOLD } else { style::NONE }, line);
+            let style = if i == 0 { style::BOLD } else { style::NONE };
+            for line in wrap(&without_controls(line), self.width) {
+                self.line(&self.style(style, &line.replace('\u{a0}', " ")));
+            }
         }
     }
 
@@ -46,6 +49,13 @@ impl TextPage {
     pub fn conclude(&mut self, tone: Tone, verdict: &str) {
         self.line("");
         self.paragraph(0, tone.mark().1, &tone.headline(verdict));
+    }
+
+    /// Formats a label and its command.
+    pub fn step(&self, step: &crate::answers::next_steps::Step) -> Vec<String> {
+        let mut page = Self::new(self.width, self.color);
+        page.next(&step.command);
+        page.out.lines().map(str::to_owned).collect()
     }
 
     /// Adds the command to run next, given as unquoted arguments. A long command is continued with

@@ -47,7 +47,7 @@ pub(crate) const SECTIONS: &[Key] = keys! {
     "name" required "my-scenario": ValueType::Text("^[A-Za-z0-9._-]{1,100}$"), "Scenario name: letters, digits, `-`, `_` and `.`.";
     "description" otherwise "empty": ValueType::Text(""), "Short description, shown in reports.";
     "seed" default "1": ValueType::Number(0, u64::MAX), "Seed of the first run. The seed determines all randomness in a run.";
-    "seeds" default "1": ValueType::Number(1, 1_000_000), "Number of runs, with consecutive seeds starting at `seed`.";
+    "seeds" default "1": ValueType::Number(1, 1_000_000), "Number of runs, with consecutive seeds starting at `seed`. Without it, `wavetank run` chooses enough to confirm the thresholds, if that is cheap.";
     "duration" required "60s": DURATION, "Simulated time per run.";
     "cluster" required "{nodes: 64}": ValueType::Map(CLUSTER), "Nodes and their settings.";
     "network" otherwise "500us latency, no loss": ValueType::Map(NETWORK), "Latency, packet loss and other network properties.";
@@ -81,6 +81,7 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
     let name = name(&mut fields);
     let description = fields.or_value("description", String::new());
     let (seed, seeds) = (fields.or_default::<u64>("seed"), fields.or_default::<u64>("seeds"));
+    let sets_seeds = fields.has("seeds");
     if seed.checked_add(seeds).is_none() {
         fields.at("seed").error("the last seed overflows 64 bits", "use a smaller seed");
     }
@@ -136,6 +137,7 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
         plan: Plan { name: name?, seed, seeds, duration, cluster, network, timeline, most_queued },
         description,
         thresholds,
+        sets_seeds,
         fuzz,
         hash: resolved.hash_without(&["description", "seed", "seeds", "fuzz"]),
         warnings: Problems(cx.warnings.take()),

@@ -28,6 +28,11 @@ const MAX_SCENARIOS: usize = 5;
 /// The maximum number of cases listed for each kind of failure.
 const MAX_NUMBERS: usize = 8;
 
+/// Returns the scenario of a case as YAML.
+pub fn scenario(seed: u64, number: u64) -> String {
+    case(seed, number).yaml()
+}
+
 /// The results of a campaign.
 #[derive(Debug)]
 pub struct Campaign {

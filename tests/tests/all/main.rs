@@ -27,5 +27,6 @@ mod settings;
 mod shards;
 mod spec;
 mod starts;
+mod summary;
 mod tune;
 mod verdicts;

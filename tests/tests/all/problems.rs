@@ -113,15 +113,14 @@ fn sweep(reports: [&Report; 2]) -> String {
 fn a_regression_in_any_problem_metric_is_reported() {
     for metric in problems() {
         let (good, bad) = (report(metric, State::Good), report(metric, State::Bad));
-        assert!(answers::all(&good).iter().all(|answer| answer.concern.is_none()));
+        assert!(good.problems().is_empty());
         let problems: Vec<_> = bad.problems().iter().map(|kind| kind.metric).collect();
         assert_eq!(problems, Vec::from_iter(metric.is_problem().then_some(metric)));
-        let listed = answers::all(&bad).iter().any(|a| a.is_about(metric) && a.concern.is_some());
-        // The time with two holders has a row only after a period with two holders.
-        assert!(
-            listed || metric == &metrics::LOCKS_OVERLAP_TIME,
-            "{metric:?} is not in the summary"
-        );
+        let answers::Overview { problems, results, .. } = answers::Overview::of(&bad);
+        let mut rows = problems.iter().chain(&results);
+        // The lag of a run in real time is a warning.
+        let listed = rows.any(|row| row.metric == metric) || metric == &metrics::REAL_LAG;
+        assert!(listed, "{metric:?} is not in the summary");
 
         let comparison = compare(&good, &bad);
         let mut rows = comparison.rows().into_iter();

@@ -16,10 +16,9 @@ use wavetank::{Scenario, ScenarioReport, estimate_memory, explain, replay};
 use wavetank_protocol::{Nanos, Time, time::MILLISECOND};
 use wavetank_reports::{
     Report,
-    answers::{self, headline},
+    answers::{Overview, headline},
     dissemination::{Curves, Delays},
     document::MetricByRun,
-    plots::PlanFacts,
     report::RunWithCurves,
     scorecard,
     stages::{STAGES, Stages},
@@ -55,13 +54,11 @@ enum Question {
     /// replay, and the progress of its metadata updates.
     Run { scenario: String, seed: u64 },
     /// Builds a report from the runs that follow the request, one per line. If `metric` is set,
-    /// returns only that metric for the finding named by `subject`.
+    /// returns only that metric.
     Report {
         scenario: String,
         #[serde(default)]
         metric: Option<String>,
-        #[serde(default)]
-        subject: String,
         /// The name of these settings in the scorecard and the curves.
         #[serde(default)]
         name: String,
@@ -111,10 +108,9 @@ fn reply(question: Question, runs: &str) -> Result<String, String> {
             json!({ "scenario": edited(&scenario, change)? }).to_string()
         }
         Question::Run { scenario, seed } => run(&scenario, seed)?,
-        Question::Report { scenario, metric: Some(metric), subject, .. } => {
+        Question::Report { scenario, metric: Some(metric), .. } => {
             let (report, _) = pooled(&scenario, runs)?;
-            let by_run =
-                |metric| MetricByRun::of(&answers::only_about(&report, &subject, metric), metric);
+            let by_run = |metric| MetricByRun::of(&report, metric);
             json!({ "basis": metrics::metric(&metric).map(by_run) }).to_string()
         }
         Question::Report { scenario, name, before, .. } => {
@@ -232,18 +228,20 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
         scorecard::statistics(&columns.iter().map(|column| column.1).collect::<Vec<_>>());
     let notes =
         [scorecard::LEGEND.to_owned()].into_iter().chain(scorecard::not_measured(&statistics));
-    let answers = answers::all(&report);
-    let answers = answers.iter().map(|answer| {
-        let sentences = answer.sentences.iter().map(|s| answers::sentence(s));
+    let Overview { problems, results, .. } = Overview::of(&report);
+    let answers = problems.iter().chain(&results).filter(|row| !row.is_detail).map(|row| {
+        let max = row.max.filter(|max| *max != row.median);
+        let max = max.map(|max| format!(", max {}", max.text(true))).unwrap_or_default();
+        let runs = row.runs.as_ref().map(|runs| format!(", in {runs} runs")).unwrap_or_default();
         json!({
-            "subject": answer.subject,
-            "metric": answer.metric.map_or("", |metric| metric.name),
-            "tone": answer.tone,
-            "sentences": sentences.collect::<Vec<_>>(),
+            "subject": row.label,
+            "metric": row.metric.name,
+            "tone": if row.runs.is_some() { "bad" } else { "plain" },
+            "sentences": [format!("{}{max}{runs}", row.median.text(false))],
         })
     });
     Ok(json!({
-        "headline": headline::choose(&report, &PlanFacts::from_plan(&checked.plan)),
+        "headline": headline::choose(&report),
         "problems": problems::list(&explain::problems(&checked.plan, &report)),
         "scorecard": scorecard::table(&statistics, &columns),
         "notes": notes.collect::<Vec<_>>(),
@@ -307,7 +305,7 @@ mod tests {
             [" fails", " is critical", " is dropped from DNS"].map(|end| lines[1].find(end));
         assert!(story[0].is_some() && story.is_sorted(), "{story:?}");
         let report = report(dns, lines[0], "current", None).expect("a report");
-        assert_eq!(report["headline"]["before"], "DNS returns a dead instance ");
+        assert_eq!(report["headline"]["before"], "DNS returns a dead instance for ");
         assert_eq!(report["stages"]["rows"][0]["largest"], 0);
     }
 }

@@ -116,7 +116,7 @@ pub(super) fn perform(args: &Args, sources: &[String], screen: &Screen) -> Resul
 fn validate<'a>(args: &Args, sources: &'a [String], screen: &Screen) -> Option<Vec<Entry<'a>>> {
     let (mut entries, mut invalid) = (Vec::<Entry<'a>>::new(), Vec::new());
     for source in sources {
-        let loaded = args.source.scenario(Some(source), screen);
+        let loaded = args.source.scenario(Some(source), screen).map(Scenario::with_enough_seeds);
         match loaded.and_then(|scenario| Ok((scenario.check()?, scenario))) {
             Ok((checked, scenario)) => {
                 screen.problems(&checked.warnings);

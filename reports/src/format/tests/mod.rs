@@ -118,6 +118,8 @@ fn scenario_info() -> ScenarioInfo {
         hash: "blake3:ab12".into(),
         description: "One node crashes.".into(),
         facts: [("nodes".into(), "64".into())].into(),
+        cluster: "memberlist-lan, 64 nodes".into(),
+        events: "At 5s, crash 1 node.".into(),
     }
 }
 

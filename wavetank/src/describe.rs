@@ -1,6 +1,8 @@
-//! Describes a plan in plain text for `wavetank check`.
+//! Describes a plan in plain text for `wavetank check` and for the header of a summary.
 
-use wavetank::{
+use std::collections::BTreeSet;
+
+use crate::{
     Slot,
     protocol::Nanos,
     reports::units::{human, plural},
@@ -36,6 +38,67 @@ fn percent(fraction: f64) -> String {
     trim_zeros(&human(fraction, Unit::Share))
 }
 
+/// The remark on a selector that picks other nodes for each repetition.
+const REPICKED: &str = ", repicked each time";
+/// The length up to which [`events`] adds events.
+const MAX_EVENTS_LENGTH: usize = 110;
+
+/// Describes the size of a cluster, as in `5 servers and 595 clients in 3 zones`.
+pub fn size(cluster: &Cluster) -> String {
+    let count = |n: u32, noun| plural(human(f64::from(n), Unit::Count), noun);
+    let nodes = cluster.simulated_slots();
+    let servers =
+        cluster.servers.as_ref().map(|servers| servers.slots.minus(&cluster.real_slots()));
+    let size = match servers.map(|servers| servers.len()) {
+        None => count(nodes, "node"),
+        Some(servers) if servers == nodes => count(servers, "server"),
+        Some(n) => format!("{} and {}", count(n, "server"), count(nodes - n, "client")),
+    };
+    let zones: BTreeSet<&str> = cluster.groups.iter().filter_map(|group| group.zone()).collect();
+    match (cluster.datacenters.len(), zones.len()) {
+        (datacenters @ 2.., _) => format!("{size} in {datacenters} datacenters"),
+        (_, zones @ 2..) => format!("{size} in {zones} zones"),
+        _ => size,
+    }
+}
+
+/// Describes the timeline in about a line and a half, as in `At 30s, crash zone a (20 nodes).` If
+/// that leaves out events, it prefers the faults to the workload.
+pub fn events(plan: &Plan) -> String {
+    let sentence = |entry: &Entry| {
+        let when = when(&Entry { duration: None, ..entry.clone() }, plan);
+        let span = entry.duration.map(|ns| format!(" for {}", duration(ns))).unwrap_or_default();
+        let what = what(entry, plan).replace(REPICKED, "");
+        let at = if matches!(entry.when, When::After { .. }) { "" } else { "at " };
+        crate::reports::answers::sentence(&format!("{at}{when}, {what}{span}"))
+    };
+    let is_workload = |entry: &Entry| {
+        matches!(entry.action, Action::Update { .. } | Action::App { .. } | Action::Serf { .. })
+    };
+    let mut entries: Vec<(usize, &Entry)> = plan.timeline.iter().enumerate().collect();
+    entries.sort_by_key(|(_, entry)| is_workload(entry));
+    let (mut shown, mut length) = (Vec::new(), 0);
+    for (place, entry) in entries {
+        let sentence = sentence(entry);
+        length += sentence.len();
+        if length > MAX_EVENTS_LENGTH && !shown.is_empty() {
+            break;
+        }
+        let start = match entry.when {
+            When::At(at) | When::Between(at, _) => at,
+            When::After { .. } => Nanos::MAX,
+        };
+        shown.push(((start, place), sentence));
+    }
+    shown.sort_unstable();
+    let more = match plan.timeline.len() - shown.len() {
+        _ if shown.is_empty() => Some("No events.".to_owned()),
+        0 => None,
+        more => Some(format!("{}.", plural(more, "other event"))),
+    };
+    shown.into_iter().map(|(_, sentence)| sentence).chain(more).collect::<Vec<_>>().join(" ")
+}
+
 /// Describes a set of nodes by name or by group.
 fn slots(set: &SlotSet, cluster: &Cluster) -> String {
     if SlotSet::range(0, cluster.simulated_slots()).is_within(set) {
@@ -44,6 +107,14 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
     if set.len() <= 2 {
         let names: Vec<String> = set.iter().map(|s| cluster.name(s)).collect();
         return if names.is_empty() { "no nodes".to_owned() } else { names.join(", ") };
+    }
+    if cluster.servers.as_ref().is_some_and(|servers| servers.slots == *set) {
+        return plural(set.len(), "server");
+    }
+    let zone = set.iter().next().and_then(|slot| cluster.locate(slot).0.zone());
+    let in_zone = cluster.each_slot().filter(|(_, group, _)| group.zone() == zone);
+    if let Some(zone) = zone.filter(|_| in_zone.map(|(slot, ..)| slot).eq(set.iter())) {
+        return format!("zone {zone} ({})", plural(set.len(), "node"));
     }
     let mut first = 0;
     let mut groups = Vec::new();
@@ -57,6 +128,7 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
         first += group.nodes;
     }
     if covered == set.len() {
+        groups.sort_unstable();
         groups.dedup();
         return format!("{} in {}", plural(covered as usize, "node"), groups.join(", "));
     }
@@ -76,9 +148,12 @@ fn who(selector: &Selector, plan: &Plan) -> String {
             format!("the nodes from {id}")
         }
     };
-    let anew = if selector.repick { ", repicked each time" } else { "" };
+    let anew = if selector.repick { REPICKED } else { "" };
+    let all = SlotSet::range(0, plan.cluster.simulated_slots());
+    let is_any = matches!(&selector.candidates, Candidates::Set(set) if all.is_within(set));
     match selector.pick {
         None => candidates,
+        Some(Pick::Count(n)) if is_any => format!("{}{anew}", plural(n, "node")),
         Some(Pick::Count(n)) => format!("{n} of {candidates}{anew}"),
         Some(Pick::PartsPerMillion(ppm)) => {
             format!("{} of {candidates}{anew}", percent(f64::from(ppm) / 1e6))
@@ -149,7 +224,8 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             format!("crash {}{host}", who(w))
         }
         Action::Restart { who: w, delay, options, .. } => {
-            format!("restart {} after {}{}", who(w), duration(*delay), restart_options(*options))
+            let delay = (*delay > 0).then(|| format!(" after {}", duration(*delay)));
+            format!("restart {}{}{}", who(w), delay.unwrap_or_default(), restart_options(*options))
         }
         Action::RollingRestart { who: w, parallel, every, down, leave, wait, options, .. } => {
             format!(
@@ -177,6 +253,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             });
             format!("join {}{}", who(w), taken.collect::<String>())
         }
+        Action::Leave { who: w, stop_after: 0, .. } => format!("leave {}", who(w)),
         Action::Leave { who: w, stop_after, .. } => {
             format!("leave {}, then stop after {}", who(w), duration(*stop_after))
         }
@@ -279,7 +356,7 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
                 names.push("the rest".to_owned());
             }
             let open = if *streams_open { ", TCP connections stay open" } else { "" };
-            format!("partition {}{}{open}", names.join(" | "), direction(*d))
+            format!("partition {}{}{open}", names.join(" from "), direction(*d))
         }
         Action::Control { who: w, change } => {
             let name = plan
@@ -424,7 +501,7 @@ const MAX_SHOWN_TAG: usize = 24;
 
 /// Describes a cluster's groups with their labels and tags.
 pub fn groups(cluster: &Cluster) -> String {
-    let group = |g: &wavetank::sim_core::plan::Group| {
+    let group = |g: &crate::sim_core::plan::Group| {
         let labels = g.labels.iter().map(|(k, v)| format!("{k} {v}"));
         let short = g.tags.iter().filter(|(k, v)| k.len() + v.len() <= MAX_SHOWN_TAG);
         let tags = short.map(|(k, v)| format!("{k}={v}"));
@@ -444,7 +521,7 @@ pub fn groups(cluster: &Cluster) -> String {
 
 #[cfg(test)]
 mod tests {
-    use wavetank::scenarios::{Overrides, Source, load};
+    use crate::scenarios::{Overrides, Source, load};
 
     use super::*;
 
@@ -472,7 +549,7 @@ mod tests {
                 "force-leave: {nodes: b-0, by: a-03, prune: true}",
                 "force-leave and prune b-0, issued by a-03",
             ),
-            ("rotate-key: {key: 1}", "rotate all keyrings to key 1, from 1 of 16 nodes"),
+            ("rotate-key: {key: 1}", "rotate all keyrings to key 1, from 1 node"),
             ("join: {nodes: b-0, name_of: a-03}", "join b-0 with the name of a-03"),
         ] {
             let text = format!("{HEAD}timeline: [{{at: 1s, {entry}}}]\n");

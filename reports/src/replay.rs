@@ -21,6 +21,8 @@ pub struct Replay {
     pub truncated_at_ns: Option<u64>,
     /// The name and size of each group. Slots are numbered consecutively across groups.
     pub groups: Vec<(String, u32)>,
+    /// The `zone` label of each group.
+    pub zones: Vec<Option<String>>,
     /// Node names, indexed by slot.
     pub names: Vec<String>,
     /// The timeline events that were performed.
@@ -41,6 +43,12 @@ pub struct Replay {
     /// microseconds since the previous change, the observer's slot, and the [`Change`] plus 16
     /// times the subject's slot or the message index.
     pub changes: String,
+    /// One number per change, in the same encoding: the subject's new incarnation, or 0 if the
+    /// change has none.
+    pub incarnations: String,
+    /// One number per change, in the same encoding: 1 plus the slot that sent the packet that caused
+    /// the change, or 0 if no packet caused it or packets were not recorded.
+    pub senders: String,
 }
 
 /// A step curve: each point has a time in nanoseconds and the value from then on.

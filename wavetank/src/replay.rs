@@ -7,7 +7,7 @@ use wavetank_protocol::{
     Nanos, Time,
     member::{MemberId, Status},
     serf,
-    swim::Event,
+    swim::{Event, Via},
     time::MICROSECOND,
 };
 use wavetank_reports::{
@@ -30,7 +30,7 @@ use story::Story;
 
 /// Maximum cluster size that a replay can display.
 pub const MAX_MEMBERS: u32 = 1000;
-/// Maximum number of changes in a recording. Each adds five to eight bytes to the HTML.
+/// Maximum number of changes in a recording. Each adds about ten bytes to the HTML.
 const MAX_CHANGES: u32 = 100_000;
 /// Maximum number of timeline events in a recording.
 const MAX_ENTRIES: usize = 1000;
@@ -46,7 +46,8 @@ impl Scenario {
     /// Returns an error if the scenario is invalid.
     pub fn replay(&self, seed: u64) -> Result<Replay, Error> {
         let plan = self.check()?.plan;
-        let (outcome, recorder) = Simulation::run_watched(&plan, seed, Recorder::new(&plan));
+        let recorder = Recorder::new(&plan).with_packets(true);
+        let (outcome, recorder) = Simulation::run_watched(&plan, seed, recorder);
         Ok(recorder.replay(&plan, &outcome))
     }
 }
@@ -83,6 +84,10 @@ fn raft_history(plan: &Plan, outcome: &Outcome) -> Option<RaftHistory> {
 #[derive(Debug, Default)]
 struct Changes {
     varints: Varints,
+    incarnations: Varints,
+    senders: Varints,
+    /// The arrival time, receiver and sender of the last packet.
+    packet: Option<(Time, Slot, Slot)>,
     count: u32,
     /// Time of the last change, in microseconds.
     last: u64,
@@ -94,11 +99,26 @@ impl Changes {
     /// Adds a change at an observer. `subject` is the slot of the member or the index of the
     /// message that it is about.
     fn push(&mut self, now: Time, observer: Slot, subject: u32, change: Change) {
+        self.push_state(now, observer, subject, change, 0);
+    }
+
+    /// Adds a change together with the subject's new incarnation.
+    fn push_state(
+        &mut self,
+        now: Time,
+        observer: Slot,
+        subject: u32,
+        change: Change,
+        incarnation: u32,
+    ) {
         if self.count == MAX_CHANGES {
             self.truncated_at.get_or_insert(now.since_start());
             return;
         }
         self.count += 1;
+        let packet = self.packet.filter(|&(at, to, _)| (at, to) == (now, observer));
+        self.senders.push(packet.map_or(0, |(_, _, from)| u64::from(from) + 1));
+        self.incarnations.push(u64::from(incarnation));
         let now = now.since_start() / MICROSECOND;
         self.varints.push(now - self.last);
         self.varints.push(u64::from(observer));
@@ -110,6 +130,7 @@ impl Changes {
 /// A watcher that records a run for replay.
 #[derive(Debug)]
 pub struct Recorder {
+    detail: Detail,
     changes: Changes,
     entries: Vec<ReplayedEntry>,
     /// For each member, the slots whose latest process has its name. A name conflict produces more
@@ -123,12 +144,19 @@ impl Recorder {
     /// Creates a recorder for a run of `plan`.
     pub fn new(plan: &Plan) -> Self {
         Self {
+            detail: Detail::Messages,
             changes: Changes::default(),
             entries: Vec::new(),
             slots: Vec::new(),
             messages: Messages::new(plan),
             story: Story::new(plan),
         }
+    }
+
+    /// Sets whether to record the sender of each packet that causes a change, which slows the run.
+    #[must_use]
+    pub fn with_packets(self, packets: bool) -> Self {
+        Self { detail: if packets { Detail::Packets } else { Detail::Messages }, ..self }
     }
 
     /// Finishes the recording and returns the replay.
@@ -152,11 +180,14 @@ impl Recorder {
             duration_ns: outcome.simulated,
             truncated_at_ns: self.changes.truncated_at,
             groups: cluster.groups.iter().map(|g| (g.name.clone(), g.nodes)).collect(),
+            zones: cluster.groups.iter().map(|g| g.zone().map(str::to_owned)).collect(),
             names: cluster.all_slots().map(|slot| cluster.name(slot)).collect(),
             entries: self.entries,
             messages: self.messages.listed,
             raft: raft_history(plan, outcome),
             changes: self.changes.varints.text(),
+            incarnations: self.changes.incarnations.text(),
+            senders: self.changes.senders.text(),
         }
     }
 
@@ -165,9 +196,15 @@ impl Recorder {
     }
 
     /// Records a change about a member, unless no process has that name anymore.
-    fn push_about(&mut self, context: EventContext<'_>, member: MemberId, change: Change) {
+    fn push_about(
+        &mut self,
+        context: EventContext<'_>,
+        member: MemberId,
+        change: Change,
+        incarnation: u32,
+    ) {
         for &subject in self.slots.get(member.0 as usize).into_iter().flatten() {
-            self.changes.push(context.now, context.slot, subject.0, change);
+            self.changes.push_state(context.now, context.slot, subject.0, change, incarnation);
         }
     }
 
@@ -196,23 +233,28 @@ impl Recorder {
 
 impl Watch for Recorder {
     fn detail(&self) -> Detail {
-        Detail::Messages
+        self.detail
     }
 
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Program(record) => self.story.record(context, record),
-            watch::Event::Swim(&Event::StateChanged { member, new, .. }) => {
-                let change = match context.interner.state(new).status {
+            watch::Event::Delivered { from, .. } => {
+                self.changes.packet = Some((context.now, context.slot, from));
+            }
+            watch::Event::Swim(&Event::StateChanged { member, new, via, .. }) => {
+                self.changes.packet.take_if(|_| via != Via::Packet);
+                let state = context.interner.state(new);
+                let change = match state.status {
                     Status::Alive => Change::Alive,
                     Status::Suspect => Change::Suspect,
                     Status::Dead => Change::Dead,
                     Status::Left => Change::Left,
                 };
-                self.push_about(context, member, change);
+                self.push_about(context, member, change, state.incarnation);
             }
             watch::Event::Swim(&Event::Reaped { member, .. }) => {
-                self.push_about(context, member, Change::Forgotten);
+                self.push_about(context, member, Change::Forgotten, 0);
             }
             watch::Event::Process { member, started } => self.on_process(context, member, started),
             watch::Event::Serf(SerfStep::Event(&serf::Event::User { ltime, body, .. })) => {

@@ -7,12 +7,14 @@ import { duration } from "./units.js";
 const BUTTONS = { update: "Update", crash: "Crash", pause: "Pause", partition: "Isolate", restart: "Restart" };
 /** Duration of a newly added fault. */
 const DEFAULT_DURATION = "10s";
+/** The latest time of an event that a click on a node adds, as a fraction of the run. */
+const LATEST_CLICK = 0.75;
 
 /** Quotes a name for YAML if necessary. */
 const word = (name) => (/^[A-Za-z][\w.-]*$/.test(name) ? name : JSON.stringify(name));
 
 export class Acts {
-  /** `edit(change, words)` adds or removes an event. `now()` returns the current playback time. */
+  /** `edit(change, words, at)` removes an event, or adds one at `at` seconds. `now()` returns the current playback time. */
   constructor(tools, list, actions, { edit, now }) {
     this.edit = edit;
     this.now = now;
@@ -43,6 +45,7 @@ export class Acts {
   show({ names, groups, acts, duration_ns, raft, locks }, entries) {
     this.groups = groups;
     this.names = names;
+    this.duration = duration_ns / 1e9;
     const roles = raft ? ["leader", "followers", "servers", ...(raft.servers.length < names.length ? ["clients"] : [])] : [];
     const targets = [...(locks ? ["holder"] : []), ...roles, ...names];
     if (this.targets?.join() !== targets.join()) {
@@ -73,10 +76,15 @@ export class Acts {
     this.member.value = this.names[place];
   }
 
-  addEntry(action, who) {
-    const time = `${Math.round(this.now() * 1000) / 1000}s`;
+  /** Adds an event for a clicked node. The event is early enough in the run to show its effects. */
+  click(action, place) {
+    this.addEntry(action, word(this.names[place]), Math.min(this.now(), LATEST_CLICK * this.duration));
+  }
+
+  addEntry(action, who, seconds = this.now()) {
+    const at = Math.round(seconds * 1000) / 1000, time = `${at}s`;
     const lasts = this.lasting.has(action) ? `, for: ${DEFAULT_DURATION}` : "";
-    this.edit({ add: `{at: ${time}${lasts}, ${action}: {nodes: ${who}}}` }, `${action} at ${time}`);
+    this.edit({ add: `{at: ${time}${lasts}, ${action}: {nodes: ${who}}}` }, `${action} at ${time}`, at);
   }
 
   /** Partitions the cluster between the node at index `place` and the previous node. */

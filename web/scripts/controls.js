@@ -4,13 +4,17 @@ import { make } from "./dom.js";
 
 /** Section headings. */
 const PARTS = { cluster: "Cluster and network", applications: "Services and locks", servers: "Servers", settings: "Settings", timeline: "Event durations" };
+/** The settings whose sliders are directly below the dots. */
+const FEATURED = ["cluster.config.gossip_interval", "cluster.config.retransmit_mult"];
 
 /** Removes backticks from help text. */
 const plain = (help) => help.replaceAll("`", "");
 
 export class Controls {
-  /** `onChange(change, words, settled)` is called for each change to the scenario. `settled` is false during a drag. */
-  constructor(root, about, onChange) {
+  /** `onChange(change, words, settled)` is called for each change to the scenario. `settled` is false during a drag. The
+   *  featured sliders go in `featured`, and all other controls in `root`. */
+  constructor(root, featured, about, onChange) {
+    this.featured = featured;
     this.onChange = onChange;
     this.sliders = new Map();
     const option = ({ name }) => make("option", { value: name }, name);
@@ -59,7 +63,7 @@ export class Controls {
       if (!slider) {
         slider = this.make(control);
         this.sliders.set(control.path, slider);
-        this.parts.get(control.part).rows.append(slider.row);
+        (FEATURED.includes(control.path) ? this.featured : this.parts.get(control.part).rows).append(slider.row);
       }
       if (slider.held) continue;
       slider.control = control;

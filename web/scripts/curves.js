@@ -1,12 +1,10 @@
 // Dissemination curves before and after a change. The second panel shows the tail on logarithmic axes.
 
 import { draw, make, onRedraw } from "./dom.js";
-import { duration, quantity, ticks } from "./units.js";
+import { LOG_TICKS, duration, quantity, ticks } from "./units.js";
 
 /** The edges of a panel's plot area and the panel's height, in pixels. */
 const PANEL = { left: 50, right: 16, top: 26, bottom: 166, height: 206 };
-/** Round times in seconds for the ticks of the logarithmic axis. */
-const LOG_TICKS = [1e-5, 1e-4, 1e-3, 0.01, 0.1, 1, 10, 60, 600, 3600];
 
 /** Returns the first time, in seconds, at which a curve has this fraction of its final value. */
 const timeTo = ({ points }, fraction) => points.find(({ reached }) => reached >= fraction * points.at(-1).reached).time_ns / 1e9;
@@ -50,7 +48,7 @@ export class Curves {
     const { curves } = this.data, panels = [make("div"), make("div")];
     const key = curves.map((curve) => make("span", { class: this.role(curve) }, make("i"), curve.label));
     this.root.replaceChildren(
-      make("h2", {}, "Dissemination"),
+      make("h2", {}, "Dissemination in all runs"),
       make("p", { class: "key" }, ...key),
       make("div", { class: "panels" }, ...panels),
       make("p", { class: "note" }, "Lines pool all runs, and bands span the middle 80% of runs. A plateau in the tail shows nodes that gossip missed."));

@@ -23,9 +23,11 @@ export function draw(tag, attributes = {}, ...children) {
 export function pen(canvas) {
   const { width, height } = canvas.getBoundingClientRect();
   const scale = devicePixelRatio || 1;
-  canvas.width = Math.round(width * scale);
-  canvas.height = Math.round(height * scale);
+  const pixels = [width, height].map((size) => Math.round(size * scale));
+  // Setting the size allocates a new buffer, which is too slow for every frame.
+  if (canvas.width !== pixels[0] || canvas.height !== pixels[1]) [canvas.width, canvas.height] = pixels;
   const context = canvas.getContext("2d");
+  context.reset();
   context.scale(scale, scale);
   context.font = "12px system-ui, sans-serif";
   return [context, width, height];

@@ -1,7 +1,7 @@
-// Message rows above the matrix. Each row shows which nodes have received a message or sent a notification for an alert.
+// The list of messages. Each row says which nodes have received a message or sent a notification for an alert.
 
 import { AWAITED, HELD, NOTIFIED } from "./views.js";
-import { colour, make, pen } from "./dom.js";
+import { make } from "./dom.js";
 import { duration } from "./units.js";
 
 /** Maximum number of messages shown, and of node names listed per message. */
@@ -14,16 +14,12 @@ export class Messages {
 
   show(views) {
     this.views = views;
-    this.rows = Array.from({ length: Math.min(MESSAGES, views.messages.length) }, () => {
-      const words = make("span"), canvas = make("canvas", { "aria-hidden": "true" });
-      return { words, canvas, root: make("li", {}, words, canvas) };
-    });
-    this.root.replaceChildren(...this.rows.map((row) => row.root));
+    this.rows = Array.from({ length: Math.min(MESSAGES, views.messages.length) }, () => make("li"));
+    this.root.replaceChildren(...this.rows);
     this.root.hidden = !this.rows.length;
   }
 
-  /** Draws the rows, aligned with the matrix columns. */
-  draw(matrix) {
+  draw() {
     if (!this.rows?.length) return;
     const { views } = this, { messages, now } = views;
     // Prefer messages that are still pending or have excess notifications, then the most recent ones.
@@ -31,24 +27,7 @@ export class Messages {
     const open = (index) => +views.isOpen(index);
     const later = (a, b) => messages[b].at - messages[a].at || b - a;
     const shown = begun.sort((a, b) => open(b) - open(a) || later(a, b)).slice(0, this.rows.length).sort(later);
-    this.rows.forEach(({ words, canvas }, row) => {
-      const index = shown[row];
-      words.textContent = index === undefined ? "\u00a0" : this.tell(index);
-      this.drawRow(canvas, matrix, index);
-    });
-  }
-
-  drawRow(canvas, matrix, index) {
-    const [context, width, height] = pen(canvas);
-    if (index === undefined) return;
-    const { views } = this, { cell, place } = matrix.layout(width);
-    const { notifications } = views.messages[index], often = notifications !== null && views.notified[index] > notifications;
-    const colours = { 0: colour("band"), [AWAITED]: colour("unknown"), [HELD]: colour("alive"), [NOTIFIED]: colour(often ? "dead" : "accent") };
-    for (let member = 0; member < views.size; member++) {
-      if (!views.runs(member)) continue;
-      context.fillStyle = colours[views.copy(index, member)];
-      context.fillRect(place(member), 0, cell - (cell > 5 ? 1 : 0), height);
-    }
+    this.rows.forEach((row, nth) => { row.textContent = nth < shown.length ? this.tell(shown[nth]) : "\u00a0"; });
   }
 
   /** Describes a message: `12.3s silence#2: received by 6 of 7 nodes, missing on node-3`. */

@@ -15,7 +15,6 @@ import { scorecard } from "./scorecard.js";
 import { stageBars } from "./stages.js";
 import { gain, neighbours } from "./trials.js";
 import { quantity } from "./units.js";
-import { Updates } from "./updates.js";
 import { WorkerPool } from "./worker_pool.js";
 
 /** `SEEDS` is the number of runs used when a scenario asks for one seed or for more than `MOST_SEEDS`. */
@@ -40,22 +39,23 @@ class Page {
     // file.
     this.shared = stories.filter(({ name, title }) => name !== title);
     const about = this.ask({ ask: "about" });
-    const tools = make("div", { class: "row", role: "group", "aria-label": "Add an event at the current time" });
-    this.updates = new Updates();
+    const sliders = make("div", { class: "featured" });
+    const mode = (value, label) => make("label", {}, make("input", { type: "radio", name: "click", value, checked: value === "update" }), label);
+    const hint = make("div", { class: "hint", role: "radiogroup", "aria-label": "Click a node to" }, "Click a node to", mode("update", "send an update"), mode("crash", "crash it"));
     this.player = new Player(find("player"), {
       partition: (place) => this.acts.partition(place),
       chosen: (place) => this.acts.choose(place),
-      moved: (seconds) => this.updates.goto(seconds),
-      tools: make("div", {}, tools, this.updates.root),
+      act: (place) => this.latest && this.acts.click(hint.querySelector(":checked").value, place),
+      hint,
+      tools: sliders,
     });
     this.curves = new Curves(find("curves"));
-    this.acts = new Acts(tools, find("entries"), about.actions, { edit: (change, words) => this.change(change, words, true), now: () => this.player.now });
-    this.controls = new Controls(find("controls"), about, (change, words, settled) => this.change(change, words, settled));
+    this.acts = new Acts(find("acts"), find("entries"), about.actions, { edit: (change, words, at) => this.change(change, words, true, at), now: () => this.player.now });
+    this.controls = new Controls(find("controls"), sliders, about, (change, words, settled) => this.change(change, words, settled));
     this.runs = new Runs(find("runs"), (seed) => this.choose(seed));
     this.problems = new Problems(find("problems"), {
       explain: async ({ number }) => read(await pool.ask({ ask: "explain", scenario: this.latest.text, number }, this.latest.runs)),
       goto: ({ seed }, seconds) => {
-        this.player.pause();
         this.at = seconds;
         this.choose(seed);
         find("player").scrollIntoView({ block: "center" });
@@ -104,6 +104,7 @@ class Page {
     this.fresh = true;
     this.moving = false;
     this.changed = false;
+    this.added = undefined;
     this.player.pause();
     this.problems.reset(true);
     document.body.classList.add("stale");
@@ -116,8 +117,8 @@ class Page {
   }
 
   /** Replaces the scenario text, or applies an edit through the engine. `words` describes the change, and `settled` is false
-   *  during a drag. On failure, shows the error and returns false. */
-  change(change, words, settled) {
+   *  during a drag. `added` is the time of a new event. On failure, shows the error and returns false. */
+  change(change, words, settled, added) {
     try {
       const { scenario, unsized } = this.edited(change);
       // The runs from before the slider moved stay visible for comparison.
@@ -125,6 +126,8 @@ class Page {
       this.moving = !settled;
       this.changed = true;
       this.setScenario(scenario, words, settled);
+      this.added = added;
+      if (added !== undefined) this.player.pause();
       this.unsized = unsized;
       return true;
     } catch (error) {
@@ -162,6 +165,8 @@ class Page {
     this.controls.show(facts);
     this.scenario.show(text, this.original, facts.name);
     const warnings = facts.warnings.map((warning) => make("span", { class: "warning" }, warning));
+    // Keep the height of the description, so that the dots and sliders do not move under the pointer.
+    find("about").style.minHeight = this.changed ? `${find("about").offsetHeight}px` : "";
     find("about").replaceChildren(this.changed ? this.undo : facts.description, ...warnings);
     return this.simulate(settled);
   }
@@ -203,20 +208,19 @@ class Page {
       const control = facts.controls.find(({ path }) => path === `cluster.config.${key}`);
       if (control && control.values[control.now] !== value) words = `${key} ${control.values[control.now]}`;
     }
-    if (!this.changed) document.body.classList.toggle("compares", Boolean(key));
     // Simulate the displayed seed first.
     const first = seeds.includes(this.shown) ? this.shown : seeds[0];
     let trouble = null;
     this.began = performance.now();
     const done = await this.pool.run(text, [first, ...seeds.filter((seed) => seed !== first)], (seed, answer) => {
-      const [run, replay, updates] = answer.split("\n");
+      const [run, replay] = answer.split("\n");
       if (!replay) {
         // Stop at the first error. The other seeds would take just as long.
         trouble = JSON.parse(run).error;
         this.pool.cancel();
       } else {
         runs.set(seed, run);
-        replays.set(seed, { replay, updates });
+        replays.set(seed, { replay, text });
         if (seed === first && (!this.fresh || !this.playing)) this.play(replays.get(seed));
       }
     });
@@ -255,7 +259,10 @@ class Page {
     find("why").replaceChildren(this.problems.link(headline.basis.metric));
     find("answers").replaceChildren(...report.answers.flatMap(({ subject, metric, sentences }) =>
       [make("dt", {}, subject), make("dd", {}, `${sentences.join(" ")} `, this.problems.link(metric))]));
-    this.showRun(settled ? headline.basis.worst : this.shown);
+    // A new event belongs to the run that the user was watching.
+    const picksRun = settled && this.added === undefined, starts = picksRun && this.at === null;
+    this.showRun(picksRun ? headline.basis.worst : this.shown);
+    if (starts) this.player.follow(this.player.slowestUpdate());
     find("digest").textContent = report.digest;
     document.documentElement.dataset.digest = report.digest;
     document.documentElement.dataset.updates = +(document.documentElement.dataset.updates ?? 0) + 1;
@@ -280,27 +287,40 @@ class Page {
   choose(seed) {
     if (!this.latest) return;
     this.seed = seed;
+    this.added = undefined;
+    const starts = this.at === null;
     this.showRun();
+    if (starts) this.player.follow(this.player.slowestUpdate());
     this.updateAddress();
   }
 
   /** Loads a run into the player. */
-  play({ replay, updates }) {
+  play({ replay, text }) {
     if (replay === this.playing && !this.fresh) return;
     this.playing = replay;
+    this.source = text;
     this.replay = JSON.parse(replay);
-    this.updates.show(JSON.parse(updates));
     this.player.show(this.replay, this.fresh);
-    const halfway = this.updates.halfway();
-    if (this.fresh && halfway !== null && this.replay.acts.every(({ action }) => action === "update")) this.player.goto(halfway);
+    if (text !== this.text || this.added === undefined) return;
+    this.player.follow(this.player.spreads.findLast(({ at }) => Math.abs(at - this.added) < 1e-4));
+    this.loadPackets();
+  }
+
+  /** Runs the displayed seed again to record its packets, which would be too slow for all seeds. */
+  async loadPackets() {
+    if (this.moving || this.recorded === this.replay) return;
+    this.recorded = this.replay;
+    const [, replay] = (await this.pool.ask({ ask: "run", scenario: this.source, seed: this.replay.seed, packets: true })).split("\n");
+    if (replay) this.player.addPackets(JSON.parse(replay));
   }
 
   /** Shows the run that the user selected, or falls back to `seed`. */
   showRun(seed) {
     const replay = this.replays.get(this.seed) ?? this.replays.get(seed) ?? this.replays.values().next().value;
     this.play(replay);
+    this.loadPackets();
     this.shown = this.replay.seed;
-    if (this.at !== null) this.player.goto(Math.max(0, Math.min(this.at, this.player.views.end)));
+    if (this.at !== null) this.player.seek(Math.max(0, Math.min(this.at, this.player.views.end)));
     this.at = null;
     this.fresh = false;
     this.acts.show(this.replay, this.facts.entries);
@@ -339,7 +359,7 @@ class Page {
     const what = story ? `story=${story.name}` : `scenario=${await pack(text)}`;
     // The user may have followed a link in the meantime.
     if (location.hash !== hash || this.text !== text) return;
-    this.hash = `#${what}&seed=${this.shown}&at=${this.player.now.toFixed(1)}`;
+    this.hash = `#${what}&seed=${this.shown}${this.player.timer ? "" : `&at=${this.player.now.toFixed(1)}`}`;
     history.replaceState(null, "", this.hash);
   }
 

@@ -1,75 +1,157 @@
-// The replay player: playback buttons, the time slider, the servers' roles, the locks and the membership matrix.
+// The replay player: playback buttons, the dots or the membership matrix, the time slider, the servers' roles and the locks.
 
-import { STATES, Views } from "./views.js";
+import { STATES, Views, unpackNumbers } from "./views.js";
 import { make, onRedraw } from "./dom.js";
+import { Dots } from "./dots.js";
 import { Locks, Story } from "./locks.js";
 import { Matrix } from "./matrix.js";
 import { Messages } from "./messages.js";
+import { Progress } from "./progress.js";
 import { Roles } from "./roles.js";
+import { currentSpread, findSpreads } from "./spreads.js";
 import { Timeline } from "./timeline.js";
 import { duration, quantity } from "./units.js";
 
 /** Playback time for a whole run, in seconds. */
 const PLAYTIME = 24;
+/** The slowest playback speed, which is used while gossip reaches nodes, and the speed while waiting for stragglers, as a multiple of
+ *  the normal speed. */
+const SLOW_MOTION = 0.12, FAST_FORWARD = 4;
+/** Seconds of playback in which a packet crosses the screen. */
+const FLIGHT = 0.45;
+/** Playback slows down for every spread if a run has at most this many. */
+const FEW_SPREADS = 8;
 /** Legend labels by state. */
-const LEGEND = { alive: "alive", suspect: "suspect", dead: "dead", unknown: "unknown or removed", frozen: "paused", down: "not running" };
+const LEGEND = { suspect: "suspect", dead: "dead", unknown: "unknown or removed", down: "not running" };
+
+const reducesMotion = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
 
 export class Player {
-  /** Builds the player inside `root`. `partition(place)` is called when the user draws a line across the matrix, and
-   *  `chosen(place)` when the user selects a node, and `moved(seconds)` when the playback time changes. `tools` is
-   *  placed above the matrix. */
-  constructor(root, { partition, chosen = () => {}, moved = () => {}, tools = "" } = {}) {
+  /** Builds the player inside `root`. `partition(place)` is called when the user draws a line across the matrix,
+   *  `chosen(place)` when the user selects a node, and `act(place)` when the user clicks a dot. `hint` is placed above
+   *  the dots, and `tools` below them. */
+  constructor(root, { partition, chosen = () => {}, act, hint = "", tools = "" } = {}) {
+    this.root = root;
     this.onChosen = chosen;
-    this.onMoved = moved;
-    this.timeline = new Timeline((seconds) => { this.pause(); this.goto(seconds); });
+    this.timeline = new Timeline((seconds) => this.seek(seconds));
     this.matrix = new Matrix({ partition, pick: (observer, subject, chosen) => this.tell(observer, subject, chosen) });
+    this.dots = new Dots({ act, pick: (place, chosen) => { this.tell(null, place, chosen); if (chosen) this.draw(); } });
+    this.progress = new Progress();
     this.messages = new Messages();
     this.roles = new Roles();
     this.locks = new Locks();
-    this.story = new Story((seconds) => { this.pause(); this.goto(seconds); });
+    this.story = new Story((seconds) => this.seek(seconds));
     const button = (sign, label, act) => make("button", { type: "button", "aria-label": label, title: label, onclick: act }, sign);
     this.playing = button("▶", "Play", () => (this.timer ? this.pause() : this.play()));
     this.clock = make("strong", { class: "now" });
     this.state = make("span", { class: "state" });
     this.told = make("p", { class: "told", "aria-live": "polite" });
-    const legend = Object.entries(LEGEND).map(([name, words]) => make("span", {}, make("i", { class: name }), words));
+    const key = (name, words) => make("span", {}, make("i", { class: name }), words);
+    this.reachedKey = key("reached", "");
+    this.leftKey = key("left", "left");
+    this.pausedKey = key("frozen", "paused");
+    this.packetKey = key("packet", "packet");
+    this.switches = ["Dots", "Matrix"].map((view) => make("button", { type: "button", onclick: () => { this.setView(view); this.describeView(); this.draw(); } }, view));
     root.replaceChildren(
       make("div", { class: "bar" },
         button("‹", "Previous change", () => this.step(false)), this.playing,
-        button("›", "Next change", () => this.step(true)), this.clock, this.state),
+        button("›", "Next change", () => this.step(true)), this.clock, this.state,
+        make("div", { class: "views", role: "group", "aria-label": "View" }, ...this.switches)),
+      hint,
+      make("div", { class: "look" }, this.dots.canvas, make("div", { class: "picture" }, this.matrix.canvas), this.progress.root),
+      tools,
+      make("div", { class: "legend" }, this.reachedKey, key("alive", "alive"), ...Object.entries(LEGEND).map((entry) => key(...entry)),
+        this.leftKey, this.pausedKey, this.packetKey),
+      this.told,
+      this.messages.root,
       this.timeline.root,
       this.locks.root,
       this.roles.root,
       this.story.root,
-      tools,
-      make("div", { class: "look" },
-        make("div", { class: "picture" }, this.messages.root, this.matrix.canvas),
-        make("div", { class: "beside" }, make("div", { class: "legend" }, ...legend), this.told)),
     );
+    this.setView("Dots");
     onRedraw(() => this.draw());
+    // A report may show the player in a collapsed section.
+    root.closest("details")?.addEventListener("toggle", () => this.draw());
+  }
+
+  setView(view) {
+    this.root.dataset.view = view;
+    for (const button of this.switches) button.setAttribute("aria-pressed", button.textContent === view);
+  }
+
+  /** Explains the current view, or describes its selected node. */
+  describeView() {
+    const dots = this.root.dataset.view === "Dots", { chosen } = dots ? this.dots : this.matrix;
+    this.asked = null;
+    if (chosen !== null) return dots ? this.tell(null, chosen) : this.tell(...chosen);
+    const servers = this.replay.raft ? " Letters show the roles of the running servers." : "";
+    this.told.textContent = (dots
+      ? "Each dot is a node. A colored sector is the fraction of nodes that suspect it or have declared it dead."
+      : "Each row is one node's view. Each column shows how all nodes see one member.") + servers;
   }
 
   /** Shows a run at the current playback time, or, if `fresh` is true, at its first time with two lock holders,
-   *  in its first write outage or at its busiest time. */
+   *  in its first write outage, halfway through its slowest update or at its busiest time. A fresh run with a partition
+   *  opens in the matrix, which shows the sides. */
   show(replay, fresh = !this.views) {
-    const now = this.now;
+    const { now, followed } = this;
     this.replay = replay;
+    if (fresh) this.setView(replay.acts.some(({ action, places }) => action === "partition" && places.length > 1) ? "Matrix" : "Dots");
     this.views = new Views(replay);
+    this.spreads = findSpreads(this.views, replay.acts);
+    this.followed = fresh ? this.slowestUpdate() : this.spreads.find(({ at, title }) => at === followed?.at && title === followed.title);
+    this.progress.root.hidden = !this.spreads.length;
     this.timeline.show(this.views, replay.acts);
     this.roles.show(replay, this.views.end);
     this.locks.show(replay, this.views.end);
     this.story.show(replay);
     this.matrix.show(this.views, replay.groups);
+    this.dots.show(this.views, replay);
     this.messages.show(this.views);
-    this.asked = this.matrix.chosen;
-    this.goto(fresh ? this.locks.overlapTime() ?? this.roles.outageTime() ?? this.timeline.busiestTime() : Math.min(now, this.views.end));
-    const { chosen } = this.matrix;
-    if (chosen) this.tell(...chosen, true);
-    else {
-      const messages = replay.messages.length ? " The bars above the matrix show which nodes have received each message." : "";
-      const servers = replay.raft ? " Circles mark the running servers and show their roles." : "";
-      this.told.textContent = `Each row is one node's view. Each column shows how all nodes see one member.${servers}${messages}`;
-    }
+    this.packetKey.hidden = !this.views.senders.some(Boolean);
+    this.leftKey.hidden = !this.views.changes.some((change) => STATES[change & 15] === "left");
+    this.pausedKey.hidden = !replay.acts.some(({ action }) => action === "pause");
+    this.asked = null;
+    this.goto(fresh ? this.locks.overlapTime() ?? this.roles.outageTime() ?? this.halfway() ?? this.timeline.busiestTime() : Math.min(now, this.views.end));
+    this.describeView();
+  }
+
+  /** Adds the packets from a second recording of the displayed run. */
+  addPackets({ changes, senders }) {
+    if (!senders || changes !== this.replay.changes) return;
+    this.views.senders = unpackNumbers(senders);
+    this.packetKey.hidden = !this.views.senders.some(Boolean);
+    this.draw();
+  }
+
+  /** Returns the update that takes longest to reach all nodes, if updates are the run's only events. */
+  slowestUpdate() {
+    if (!this.replay.acts.every(({ action }) => action === "update")) return undefined;
+    const took = (spread) => spread.times.at(-1) - spread.at;
+    return this.spreads.toSorted((a, b) => a.arrivals.size - b.arrivals.size || took(b) - took(a))[0];
+  }
+
+  /** Returns the time at which the followed spread has reached half of its nodes. */
+  halfway() {
+    const times = this.followed?.times;
+    return times?.[(times.length - 1) >> 1];
+  }
+
+  /** Plays a spread from its start until it reaches its last node. With reduced motion, shows its halfway point instead. */
+  follow(spread) {
+    if (!spread) return;
+    this.pause();
+    this.followed = spread;
+    this.goto((reducesMotion() && this.halfway()) || spread.at);
+    if (!reducesMotion()) this.play();
+  }
+
+  /** Stops playback and shows a time that the user chose. */
+  seek(seconds) {
+    this.pause();
+    this.followed = undefined;
+    this.goto(seconds);
   }
 
   goto(seconds) {
@@ -82,7 +164,6 @@ export class Player {
     this.state.textContent = words;
     this.timeline.set(seconds, `${duration(seconds)}: ${words}`);
     if (this.asked) this.tell(...this.asked);
-    this.onMoved(seconds);
     this.draw();
   }
 
@@ -102,32 +183,60 @@ export class Player {
   }
 
   draw() {
+    if (!this.views) return;
     this.timeline.draw();
     this.locks.draw(this.now);
     this.roles.draw(this.now);
-    this.messages.draw(this.matrix);
-    this.matrix.draw();
+    this.messages.draw();
+    const spread = currentSpread(this.followed ? [this.followed] : this.spreads, this.now), progress = spread?.progress();
+    this.reachedKey.hidden = !spread;
+    this.reachedKey.lastChild.data = spread?.key ?? "";
+    if (this.spreads.length) this.progress.draw(this.views, spread, progress);
+    if (this.root.dataset.view === "Matrix") return this.matrix.draw();
+    const flight = FLIGHT * (this.timer && !this.slowed().length ? this.views.end / PLAYTIME : SLOW_MOTION);
+    this.dots.draw({ spread, progress, servers: this.matrix.servers, flight, still: reducesMotion() });
+  }
+
+  /** Returns the spreads for which playback slows down. */
+  slowed() {
+    return this.followed ? [this.followed] : this.spreads.length <= FEW_SPREADS ? this.spreads : [];
+  }
+
+  /** Returns the simulated seconds per second of playback. Playback slows down as the next arrival of a spread approaches. */
+  speed() {
+    const next = Math.min(...this.slowed().map((spread) => spread.moments.find((time) => time > this.now) ?? Infinity));
+    return Math.min((this.followed?.action === "update" ? FAST_FORWARD : 1) * (this.views.end / PLAYTIME), Math.max(SLOW_MOTION, 2 * (next - this.now)));
   }
 
   step(forward) {
     this.pause();
     const next = this.views.step(this.now, forward), times = [...this.roles.times, ...this.story.times];
-    this.goto(forward ? Math.min(next, ...times.filter((time) => time > this.now)) : Math.max(next, ...times.filter((time) => time < this.now)));
+    const to = forward ? Math.min(next, ...times.filter((time) => time > this.now)) : Math.max(next, ...times.filter((time) => time < this.now));
+    if (to < this.followed?.at || to > this.stopTime()) this.followed = undefined;
+    this.goto(to);
   }
 
   play() {
-    if (this.now >= this.views.end) this.goto(0);
+    if (this.now >= this.views.end) this.seek(0);
+    if (this.now >= this.stopTime()) this.followed = undefined;
     this.playing.textContent = "❚❚";
     this.playing.setAttribute("aria-label", "Stop playback");
     let last = performance.now();
     const next = (time) => {
-      const by = ((time - last) / 1000) * (this.views.end / PLAYTIME);
+      // A background tab gets no frames, so limit the step after it returns.
+      const by = Math.max(0, Math.min(0.25, (time - last) / 1000)) * this.speed(), stop = this.stopTime();
       last = time;
-      this.goto(Math.min(this.views.end, this.now + Math.max(0, by)));
-      if (this.now < this.views.end) this.timer = requestAnimationFrame(next);
+      this.goto(Math.min(stop, this.now + by));
+      if (this.now < stop) this.timer = requestAnimationFrame(next);
       else this.pause();
     };
     this.timer = requestAnimationFrame(next);
+  }
+
+  /** Returns the time at which playback stops: when the followed spread has reached all nodes, or at the end of the run. */
+  stopTime() {
+    const { followed, views } = this;
+    return followed?.progress().waiting.every((place) => followed.arrivals.has(place)) ? followed.times.at(-1) ?? views.end : views.end;
   }
 
   pause() {
@@ -137,7 +246,8 @@ export class Player {
     this.playing.setAttribute("aria-label", "Play");
   }
 
-  /** Describes the subject's state in the observer's view, and keeps the description current during playback. */
+  /** Describes the subject's state in the observer's view, or in all views if `observer` is null. Keeps the description current
+   *  during playback. */
   tell(observer, subject, chosen) {
     this.asked = [observer, subject];
     const { names, size, held, frozen } = this.views;
@@ -145,11 +255,20 @@ export class Player {
     const state = STATES[held[observer * size + subject]];
     const server = this.matrix.servers.find(({ slot }) => slot === observer);
     let words;
-    if (state === "stopped") words = `${names[observer]} is not running${since(this.views.since(observer, observer))}.`;
+    if (observer === null) words = this.describeNode(subject);
+    else if (state === "stopped") words = `${names[observer]} is not running${since(this.views.since(observer, observer))}.`;
     else if (observer === subject) words = `${names[observer]} ${frozen[observer] ? "is paused" : `is running${server ? ` as ${server.words}` : ""}`}.`;
     else words = `${names[observer]} sees ${names[subject]} as ${state}${since(this.views.since(observer, subject))}.`;
     // Avoid making screen readers repeat unchanged text.
     if (this.told.textContent !== words) this.told.textContent = words;
     if (chosen) this.onChosen(subject);
+  }
+
+  /** Describes a node: `node-3 is not running. Seen as suspect by 2 nodes, dead by 1 node.` */
+  describeNode(place) {
+    const { views } = this, server = this.matrix.servers.find(({ slot }) => slot === place);
+    const state = !views.runs(place) ? "not running" : views.frozen[place] ? "paused" : `running${server ? ` as ${server.words}` : ""}`;
+    const seen = [...views.seenAs(place)].flatMap((count, code) => (count ? [`${STATES[code]} by ${count} node${count > 1 ? "s" : ""}`] : []));
+    return `${views.names[place]} is ${state}.${seen.length ? ` Seen as ${seen.join(", ")}.` : ""}`;
   }
 }

@@ -3,6 +3,8 @@
 /** Durations of at least this many seconds are written in minutes. */
 const LONG = 120;
 const TIME_UNITS = [[1, "s"], [1e-3, "ms"], [1e-6, "us"], [1e-9, "ns"]];
+/** Round times in seconds for the ticks of a logarithmic axis. */
+export const LOG_TICKS = [1e-5, 1e-4, 1e-3, 0.01, 0.1, 1, 10, 60, 600, 3600];
 const BYTE_UNITS = [[1e12, " TB"], [1e9, " GB"], [1e6, " MB"], [1e3, " kB"], [1, " B"]];
 
 /** Formats a number without unnecessary digits: `10,000`, `9.4`, `0.346`. */

@@ -6,11 +6,27 @@ import { unpackBytes } from "./packed.js";
 export const STATES = ["alive", "suspect", "dead", "left", "unknown", "stopped"];
 const [ALIVE, SUSPECT, DEAD, , UNKNOWN, STOPPED] = STATES.keys();
 // Codes for other kinds of change (see `reports/src/replay.rs`).
-const STARTS = 6, KNOWS_ALL = 7, FREEZES = 8, THAWS = 9, RENAMED = 10;
-const SPREADS = 11, AWAITS = 12, HAS = 13, NOTIFIES = 14, WITHDRAWS = 15;
+export const STARTS = 6, HAS = 13;
+const KNOWS_ALL = 7, FREEZES = 8, THAWS = 9, RENAMED = 10;
+const SPREADS = 11, AWAITS = 12, NOTIFIES = 14, WITHDRAWS = 15;
 
 /** State of a message on a node: pending, received, or (for alerts) notification sent by this node. */
 export const AWAITED = 1, HELD = 2, NOTIFIED = 3;
+
+/** Decodes a base64 text of variable-length integers. */
+export function unpackNumbers(text) {
+  const numbers = [];
+  let value = 0, scale = 1;
+  for (const byte of unpackBytes(text)) {
+    value += (byte & 127) * scale;
+    scale *= 128;
+    if (byte < 128) {
+      numbers.push(value);
+      [value, scale] = [0, 1];
+    }
+  }
+  return numbers;
+}
 
 /** Replays a run's changes up to a given time, and stores the resulting views and message states. */
 export class Views {
@@ -24,23 +40,15 @@ export class Views {
     this.times = [];
     this.observers = [];
     this.changes = [];
-    const bytes = unpackBytes(replay.changes);
-    let at = 0, now = 0;
-    const number = () => {
-      let value = 0, scale = 1, byte;
-      do {
-        byte = bytes[at++];
-        value += (byte & 127) * scale;
-        scale *= 128;
-      } while (byte > 127);
-      return value;
-    };
-    while (at < bytes.length) {
-      now += number();
+    const numbers = unpackNumbers(replay.changes);
+    for (let at = 0, now = 0; at < numbers.length; at += 3) {
+      now += numbers[at];
       this.times.push(now / 1e6);
-      this.observers.push(number());
-      this.changes.push(number());
+      this.observers.push(numbers[at + 1]);
+      this.changes.push(numbers[at + 2]);
     }
+    /** For each change: the subject's incarnation, and 1 plus the sender of the packet that caused it. Both are 0 if unknown. */
+    [this.incarnations, this.senders] = [replay.incarnations, replay.senders].map((text) => (text ? unpackNumbers(text) : this.times.map(() => 0)));
     this.rewind();
   }
 
@@ -53,6 +61,8 @@ export class Views {
     /** Number of entries in each state, excluding each node's entry for itself. */
     this.counts = STATES.map(() => 0);
     this.counts[STOPPED] = this.size * (this.size - 1);
+    /** The same counts for each subject, with one row per subject. The count of `stopped` is not used. */
+    this.seen = new Int32Array(this.size * STATES.length);
     /** Message states, with one row per message. The next fields count pending nodes and sent notifications. */
     this.copies = new Uint8Array(this.messages.length * this.size);
     this.awaited = this.messages.map(() => 0);
@@ -123,9 +133,16 @@ export class Views {
     if (observer !== subject) {
       this.counts[this.held[cell]]--;
       this.counts[state]++;
+      this.seen[subject * STATES.length + this.held[cell]]--;
+      this.seen[subject * STATES.length + state]++;
     }
     if (this.held[cell] !== state) this.began[cell] = this.now;
     this.held[cell] = state;
+  }
+
+  /** Returns the number of other running nodes that see a subject in each state, indexed like `STATES`. */
+  seenAs(subject) {
+    return this.seen.subarray(subject * STATES.length, subject * STATES.length + STOPPED);
   }
 
   /** Returns whether the node at this index is running. */

@@ -22,7 +22,7 @@ pub const BASE_STYLE: &str = include_str!("../styles/base.css");
 pub const PLAYER_STYLE: &str = include_str!("../styles/player.css");
 
 /// The scripts for the replay player.
-const PLAYER: &[&str] = scripts! { "dom" "units" "packed" "views" "timeline" "roles" "locks" "matrix" "messages" "player" };
+const PLAYER: &[&str] = scripts! { "dom" "units" "packed" "views" "timeline" "roles" "locks" "matrix" "messages" "spreads" "dots" "progress" "player" };
 
 /// Concatenates scripts without their indentation and comment lines. Each script must come after
 /// its imports.

@@ -52,7 +52,7 @@ pub fn play(engine: &[u8], stories: &[Story]) -> String {
     let worker =
         join(&[include_str!("../scripts/engine.js"), include_str!("../scripts/worker.js")]);
     let parts = scripts! {
-        "engine" "worker_pool" "runs" "curves" "scorecard" "updates" "address" "trials" "controls"
+        "engine" "worker_pool" "runs" "curves" "scorecard" "address" "trials" "controls"
         "acts" "scenario" "stages" "problems" "play"
     };
     let script = join(&[PLAYER, parts].concat());

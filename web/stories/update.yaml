@@ -8,8 +8,11 @@ seeds: 20
 duration: 90s
 cluster:
   preset: memberlist-lan
-  nodes: 50
   config: {retransmit_mult: 2}
+  groups:
+    - {name: a, nodes: 17, labels: {zone: a}}
+    - {name: b, nodes: 17, labels: {zone: b}}
+    - {name: c, nodes: 16, labels: {zone: c}}
 network:
   latency: {distribution: lognormal, median: 500us, p99: 3ms}
   loss: 1%

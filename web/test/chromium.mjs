@@ -44,14 +44,14 @@ export async function browser() {
   });
 
   /** Opens a page in a window of this size. */
-  const open = async (url, { width, height = 900, scheme = "light" }) => {
+  const open = async (url, { width, height = 900, scheme = "light", motion = "no-preference" }) => {
     const { targetId } = await send("Target.createTarget", { url: "about:blank" });
     const { sessionId } = await send("Target.attachToTarget", { targetId, flatten: true });
     const ask = (method, params) => send(method, params, sessionId);
     for (const domain of ["Runtime", "Page", "Log"]) await ask(`${domain}.enable`);
     const resize = (width, height) => ask("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: width < 500 });
     await resize(width, height);
-    await ask("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
+    await ask("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }, { name: "prefers-reduced-motion", value: motion }] });
     await ask("Page.navigate", { url });
     const evaluate = async (expression) => {
       const { result, exceptionDetails } = await ask("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true });

@@ -44,7 +44,7 @@ export default async function links(open) {
   check("an invalid scenario shows an error", /Cannot load the scenario.*(YAML|a scenario)/s.test((await scenario("{")).said));
   const nonsense = await follow("scenario=%%%");
   check("a malformed link shows an error", /Cannot load the scenario/.test(nonsense.said));
-  check("a malformed link falls back to the first example", / reaches all nodes /.test(nonsense.headline), nonsense.headline);
+  check("a malformed link falls back to the first example", /spread of an update/.test(nonsense.story), nonsense.story);
   check("a decompression bomb is rejected", /too long/.test((await scenario("a".repeat(5e7))).said));
   check("a million nodes are rejected", /too large for the playground/.test((await scenario(SMALL.replace("nodes: 3", "nodes: 1000000"))).said));
   const storm = SMALL.replace("nodes: 3", "nodes: 900, config: {gossip_interval: 1ms, gossip_nodes: 800, probe_interval: 2ms, probe_timeout: 1ms}").replace("9s", "1h");

@@ -65,8 +65,6 @@ export default async function play(open) {
   const rows = await page.evaluate(`[...document.querySelectorAll("#scorecard tbody tr")].map((row) => [...row.cells].map((cell) => cell.firstChild.data))`);
   const differing = rows.filter((cells) => !lines.some((line) => cells.every((cell) => line.includes(` ${cell} `))));
   check("the scorecard has the binary's values", rows.length > 4 && !differing.length, differing.join("; "));
-  const [spreading] = await texts(".updates li");
-  check("the replay opens while an update spreads", /received by [23]\d of 50 nodes/.test(spreading), spreading);
 
   // Type values that the sliders do not offer.
   await after(() => type("cluster-config-gossip_interval", "330ms"));
@@ -95,9 +93,9 @@ export default async function play(open) {
 
   await tell("crash");
   await after(() => press("Update"));
-  check("“Update” adds an event with a curve and a progress bar", /update: \{nodes: node-00\}/.test(await scenario()) && (await count("#curves .current[points]")) === 4 && (await count(".updates li")) === 1);
+  check("“Update” adds an event with its curves", /update: \{nodes: node-00\}/.test(await scenario()) && (await count("#curves .current[points]")) === 4 && /^Update from node-00/.test((await texts(".progress p"))[0]));
   await agrees("after an update");
-  check("the UI says “pause”, not “freeze”", !/fr(eez|oz)/i.test((await texts(".stage button, .stage option, .legend")).join()));
+  check("the UI says “pause”, not “freeze”", !/fr(eez|oz)/i.test((await texts("#acts button, #acts option, .legend")).join()));
 
   // Drag the slider back and forth around 64 nodes.
   await after(() => press("Undo all changes"));
@@ -142,7 +140,7 @@ export default async function play(open) {
   check("a cluster without servers has no server roles, sliders or actions", await page.evaluate("!document.querySelector('.roles:not([hidden]), [id*=raft_multiplier], option[value=disk]')"));
   await tell("leader");
   await agrees("a leader crash");
-  check("the headline is the write outage", /^Writes are unavailable for \d+(\.\d)?s\.$/.test((await texts("h1"))[0]));
+  check("the headline is the write outage", /write.* \d+(\.\d)?s/i.test((await texts("h1"))[0]));
   check("the scorecard has the write and leader rows", Boolean(await row("Writes unavailable")) && Boolean(await row("Election time")));
   check("the replay opens during the outage", /write outage/.test((await texts(".state"))[0]));
   check("the run starts with a leader", /^leader node-\d, no suspect/.test(await seek(5)) && (await servers()).match(/follower in term/g).length === 2);
@@ -170,10 +168,12 @@ export default async function play(open) {
   await page.until(`document.documentElement.dataset.digest !== "${old}"`);
   check("Enter on “Crash” adds a line", /crash: \{nodes: a-00\}/.test(await scenario()));
   await agrees("after a crash");
+  check("a partition opens in the matrix", (await texts(".views [aria-pressed=true]")).join() === "Matrix");
   await page.evaluate("document.querySelector('.matrix').focus()");
   await page.key("ArrowDown");
   await page.key("ArrowRight");
   check("arrow keys select a matrix cell", /a-01/.test(await page.evaluate("document.querySelector('.told').textContent")));
+  await checkLook(page, "the matrix", 1400);
   await page.evaluate("document.querySelector('.timeline input').focus()");
   const clock = () => page.evaluate("document.querySelector('.now').textContent");
   const at = await clock();

@@ -1,4 +1,4 @@
-// Records an animated screenshot of the partition example. Usage: `node screenshot.mjs PAGE FILE`.
+// Records an animated screenshot of the first example. Usage: `node screenshot.mjs PAGE FILE`.
 
 import fs from "node:fs";
 import { pathToFileURL } from "node:url";
@@ -7,11 +7,12 @@ import zlib from "node:zlib";
 import { browser } from "./chromium.mjs";
 
 const [source, file] = process.argv.slice(2);
-const WIDTH = 1000, HEIGHT = 1150;
-/** Simulated time of each frame, in seconds. Viewers without animation support show the first frame. */
-const MOMENTS = [58, 63, 68, 73, 78, 83, 88, 8, 13, 18, 23, 28, 33, 38, 43, 48, 53];
+const WIDTH = 1200, HEIGHT = 682;
+/** The time of each frame, in seconds since the update. Viewers without animation support show the first frame. */
+const GOSSIP = Array.from({ length: 15 }, (_, nth) => 0.02 + nth * 0.03), FIRST = 8;
+const MOMENTS = [...GOSSIP.slice(FIRST), 0.7, 2, 8, 24, 70, ...GOSSIP.slice(0, FIRST)];
 /** Display time of a frame and of the run's last frame, in milliseconds. */
-const SHOWN = 300, LAST = 2500;
+const SHOWN = 250, LAST = 2500;
 
 /** Returns the name and content of each chunk in a PNG. */
 function chunks(png) {
@@ -71,17 +72,19 @@ function animate(frames) {
 }
 
 const { open, close } = await browser();
-const page = await open(`${pathToFileURL(source).href}#story=partition`, { width: WIDTH, height: HEIGHT });
-await page.until("document.documentElement.dataset.ready");
+const page = await open(pathToFileURL(source).href, { width: WIDTH, height: HEIGHT });
+await page.until("document.documentElement.dataset.ready && document.querySelector('.legend :not([hidden]) > .packet')");
+const start = await page.evaluate(`+document.querySelector(".progress strong").textContent.match(/at (\\d+)s/)[1]`);
 const part = await page.evaluate(`(() => {
   const { left, top, right } = document.getElementById("player").getBoundingClientRect();
-  return { x: Math.floor(left), y: Math.floor(top), width: Math.ceil(right) - Math.floor(left), height: ${HEIGHT} - Math.floor(top) };
+  const { bottom } = document.querySelector(".look").getBoundingClientRect();
+  return { x: Math.floor(left), y: Math.floor(top), width: Math.ceil(right) - Math.floor(left), height: Math.ceil(bottom) - Math.floor(top) };
 })()`);
 const frames = [];
 for (const moment of MOMENTS) {
   await page.evaluate(`new Promise((done) => {
     const slider = document.querySelector(".timeline input");
-    slider.value = ${moment};
+    slider.value = ${start + moment};
     slider.dispatchEvent(new Event("input"));
     requestAnimationFrame(() => requestAnimationFrame(done));
   })`);

@@ -2,17 +2,19 @@
 
 import { Views } from "../scripts/views.js";
 import { curveAxes } from "../scripts/curves.js";
+import { arrange, zonesOf } from "../scripts/dots.js";
 import { Messages } from "../scripts/messages.js";
 import { unpackBase91 } from "../scripts/packed.js";
 import { Locks } from "../scripts/locks.js";
 import { Player } from "../scripts/player.js";
 import { Roles } from "../scripts/roles.js";
 import { axisEnd } from "../scripts/runs.js";
+import { currentSpread, findSpreads } from "../scripts/spreads.js";
 import { gain } from "../scripts/trials.js";
 import { duration, quantity, ticks } from "../scripts/units.js";
 import { check } from "./checks.mjs";
 
-const SUSPECT = 1, ALIVE = 0, FORGOTTEN = 4, STOPS = 5, STARTS = 6, KNOWS_ALL = 7, RENAMED = 10, SPREADS = 11, HAS = 13;
+const SUSPECT = 1, DEAD = 2, ALIVE = 0, FORGOTTEN = 4, STOPS = 5, STARTS = 6, KNOWS_ALL = 7, RENAMED = 10, SPREADS = 11, HAS = 13;
 
 /** Builds a 1,000-second replay of two nodes. Each change is `[time, observer, subject, kind]`. */
 function replay(changes) {
@@ -68,7 +70,7 @@ export default async function scripts() {
   check("the last slider position reports a truncated replay", last === "replay truncated (size limit reached)", last);
 
   const player = Object.assign(Object.create(Player.prototype), {
-    views, replay: {}, clock: {}, state: {}, told: {}, matrix: {}, roles: roles({}), locks: locks({}), story: { goto() {} }, timeline: { set() {} }, draw() {}, onMoved() {},
+    views, replay: {}, clock: {}, state: {}, told: {}, matrix: {}, roles: roles({}), locks: locks({}), story: { goto() {} }, timeline: { set() {} }, draw() {},
   });
   player.goto(5);
   player.tell(0, 1);
@@ -95,6 +97,29 @@ export default async function scripts() {
     return Messages.prototype.tell.call({ views: spread }, 0).split(": ")[1];
   });
   check("“all” means that every running node has the message", told.join("; ") === "received by 1 of 2 nodes, missing on b; received by all 2 nodes; received by 1 node; received by 1 node", told.join("; "));
+
+  // Node a updates twice, and node b receives the first update only after the second was sent.
+  const act = (action, seconds) => ({ action, at_ns: seconds * 1e9, places: [0] });
+  const updates = replay([...START, [5, 0, 0, ALIVE], [6, 0, 0, ALIVE], [7, 1, 0, ALIVE], [9, 1, 0, ALIVE]]);
+  const twice = findSpreads(new Views({ ...updates, incarnations: btoa("\0\0\0\0\x02\x03\x02\x03") }), [act("update", 5), act("update", 6)]);
+  const arrivals = twice.map(({ times }) => times.join()).join("; ");
+  check("an older update does not count as the newer one", arrivals === "5,7; 6,9", arrivals);
+
+  const crash = [[10, 0, 0, STOPS], [11, 1, 0, SUSPECT], [15, 1, 0, DEAD], [20, 0, 0, STARTS]];
+  const detection = (changes, seconds) => {
+    const crashed = new Views(replay([...START, ...changes]));
+    crashed.goto(seconds);
+    return JSON.stringify(currentSpread(findSpreads(crashed, [act("crash", 10)]), seconds)?.progress());
+  };
+  const detected = [12, 16, 21].map((seconds) => detection(crash, seconds)).join(" ");
+  check("a crash is detected when the node is dead, until it restarts", detected === '{"reached":[],"waiting":[1]} {"reached":[1],"waiting":[]} ', detected);
+  check("a node that already sees another as dead does not wait for its crash", detection([[8, 1, 0, DEAD], crash[0]], 12) === '{"reached":[],"waiting":[]}');
+
+  const zones = zonesOf({ groups: [["server", 1], ["web", 2], ["db", 1], ["spare", 1]], zones: ["a", "b", "a", null] });
+  check("groups in one zone share a box", zones.join("; ") === "zone a,0,3; zone b,1,2; spare,4", zones.join("; "));
+  const { points: dots, radius } = arrange(zonesOf({ groups: [["a", 3], ["b", 150], ["c", 40], ["d", 7]] }), 360, 224);
+  const fits = ({ x, y }, nth) => x > radius && x < 360 - radius && y > radius && y < 224 - radius && dots.slice(0, nth).every((other) => Math.hypot(x - other.x, y - other.y) > 2 * radius);
+  check("200 dots fit a phone without overlapping", dots.length === 200 && dots.every(fits) && radius > 2, radius.toFixed(1));
 
   const curve = views.curve(10).map(({ worst }) => worst[SUSPECT]);
   check("the curve shows a suspicion between two samples", curve.join("") === "01000000000", curve);

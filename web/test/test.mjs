@@ -3,7 +3,7 @@
 import { browser } from "./chromium.mjs";
 import { check, finish, parts } from "./checks.mjs";
 
-const PARTS = ["scripts", "digests", "play", "problems", "links", "reports"];
+const PARTS = ["scripts", "digests", "dots", "play", "problems", "links", "reports"];
 
 const { open, troubles, close } = await browser();
 for (const part of parts.length ? parts : PARTS) await (await import(`./${part}.mjs`)).default(open);

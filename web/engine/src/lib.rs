@@ -50,9 +50,14 @@ enum Question {
     Open { scenario: String },
     /// Applies a change and returns the new scenario text.
     Edit { scenario: String, change: TextChange },
-    /// Runs one seed. The response has three lines: the run for a [`Question::Report`], its
-    /// replay, and the progress of its metadata updates.
-    Run { scenario: String, seed: u64 },
+    /// Runs one seed. The response has two lines: the run for a [`Question::Report`] and its
+    /// replay. If `packets` is set, the run is slower and the replay includes the packets' senders.
+    Run {
+        scenario: String,
+        seed: u64,
+        #[serde(default)]
+        packets: bool,
+    },
     /// Builds a report from the runs that follow the request, one per line. If `metric` is set,
     /// returns only that metric.
     Report {
@@ -107,7 +112,7 @@ fn reply(question: Question, runs: &str) -> Result<String, String> {
         Question::Edit { scenario, change } => {
             json!({ "scenario": edited(&scenario, change)? }).to_string()
         }
-        Question::Run { scenario, seed } => run(&scenario, seed)?,
+        Question::Run { scenario, seed, packets } => run(&scenario, seed, packets)?,
         Question::Report { scenario, metric: Some(metric), .. } => {
             let (report, _) = pooled(&scenario, runs)?;
             let by_run = |metric| MetricByRun::of(&report, metric);
@@ -174,21 +179,15 @@ fn edited(text: &str, change: TextChange) -> Result<String, String> {
     edit::change(text, &changes).map_err(|problems| problems.one_line())
 }
 
-fn run(text: &str, seed: u64) -> Result<String, String> {
+fn run(text: &str, seed: u64, packets: bool) -> Result<String, String> {
     let (_, checked) = checked(text)?;
-    let (outcome, recorder) = simulate(&checked.plan, seed)?;
+    let (outcome, recorder) = simulate(&checked.plan, seed, packets)?;
     let replay = recorder.replay(&checked.plan, &outcome);
     let RunWithCurves { mut run, curves } = outcome.into();
     run.delays = Delays::new(curves.iter().map(|(name, curve)| (name.as_str(), curve)));
     run.status_timelines.clear();
-    let is_update = |occurrence: &str| {
-        let id = occurrence.split_once('#').map_or(occurrence, |(id, _)| id);
-        replay.entries.iter().any(|event| event.action == "update" && event.entry == id)
-    };
-    let updates = curves.iter().filter(|(name, _)| name == "dissemination").map(|(_, curve)| curve);
-    let updates: Vec<_> = updates.filter(|curve| is_update(&curve.occurrence)).collect();
     let run = RunWithCurves { run, curves: Vec::new() };
-    Ok([json(&run), json(&replay), json(&updates)].join("\n"))
+    Ok([json(&run), json(&replay)].join("\n"))
 }
 
 fn json(value: &impl Serialize) -> String {
@@ -196,8 +195,8 @@ fn json(value: &impl Serialize) -> String {
 }
 
 /// Runs and records one seed. Fails if the run exceeds [`MAX_EFFECTS`].
-fn simulate(plan: &Plan, seed: u64) -> Result<(Outcome, replay::Recorder), String> {
-    let mut recorder = replay::Recorder::new(plan);
+fn simulate(plan: &Plan, seed: u64, packets: bool) -> Result<(Outcome, replay::Recorder), String> {
+    let mut recorder = replay::Recorder::new(plan).with_packets(packets);
     let mut simulation = Simulation::watched(plan, seed, &mut recorder);
     let end = Time(plan.duration);
     while simulation.now() < end {
@@ -263,7 +262,7 @@ mod tests {
         let bare = "version: 1\nname: a\nseeds: 4\nduration: 30s\n\
                     cluster: {preset: memberlist-lan, nodes: 8} # !\n";
         let text = format!("{bare}timeline:\n  - {{at: 2s, for: 20s, id: gc, pause: node-3}}\n");
-        let line = |seed| run(&text, seed).expect("a run").lines().next().map(str::to_owned);
+        let line = |seed| run(&text, seed, false).expect("a run").lines().next().map(str::to_owned);
         let runs = (1..=4).filter_map(line).collect::<Vec<_>>().join("\n");
         let ask = |question: Value| -> Value {
             serde_json::from_str(&answer(&format!("{question}\n{runs}"))).expect("JSON")
@@ -285,6 +284,25 @@ mod tests {
     }
 
     #[test]
+    fn recording_packets_changes_only_the_senders() {
+        for story in [
+            include_str!("../../stories/dns.yaml"),
+            include_str!("../../stories/lock.yaml"),
+            include_str!("../../stories/silence.yaml"),
+            include_str!("../../stories/update.yaml"),
+        ] {
+            let [mut without, mut with] = [false, true].map(|packets| {
+                let answer = run(story, 1, packets).expect("a run");
+                serde_json::from_str::<Value>(answer.lines().nth(1).expect("a replay"))
+                    .expect("JSON")
+            });
+            let senders = [without["senders"].take(), with["senders"].take()];
+            assert_eq!(without, with);
+            assert!(senders[0] != senders[1] || !story.contains("update:"), "{story}");
+        }
+    }
+
+    #[test]
     fn services_and_locks_have_sliders_a_story_and_stages() {
         let paths = |text| {
             let controls = controls::of(&checked(text).expect("a scenario").1);
@@ -299,7 +317,7 @@ mod tests {
         );
 
         let dns = &dns.replace("seeds: 20", "seeds: 1");
-        let answer = run(dns, 1).expect("a run");
+        let answer = run(dns, 1, false).expect("a run");
         let lines: Vec<&str> = answer.lines().collect();
         let story =
             [" fails", " is critical", " is dropped from DNS"].map(|end| lines[1].find(end));

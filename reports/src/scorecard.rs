@@ -11,10 +11,7 @@ use wavetank_sim_core::{
 
 use crate::{
     document::{Block, Cell, Table},
-    report::{
-        FLAPPING_INPUTS, NO_DATA, Report, Statistic,
-        dissemination::{Curve, Curves},
-    },
+    report::{FLAPPING_INPUTS, NO_DATA, Report, Statistic},
     terminal::Tone,
     units::{brief, capitalized, human, human_or_never},
     vocabulary::{full_name, noun},
@@ -379,22 +376,6 @@ pub fn table(statistics: &[Statistic], columns: &[(&str, &Report)]) -> Table {
 pub fn blocks(table: Table, statistics: &[Statistic]) -> Vec<Block> {
     let notes = [LEGEND.to_owned()].into_iter().chain(not_measured(statistics));
     vec![Block::Table(table), Block::Notes(notes.collect())]
-}
-
-impl Curves {
-    /// Returns a table of the times by which fractions of all deliveries have happened.
-    pub fn table(&self) -> Table {
-        let row = |curve: &Curve| {
-            let times = [0.5, 0.9, 0.99, 0.999, 1.0].map(|fraction| {
-                let point = curve.points.iter().find(|point| point.reached >= fraction);
-                let time = point.map(|point| brief(point.time_ns as f64, Unit::Nanoseconds));
-                time.unwrap_or_else(|| "never".to_owned()).into()
-            });
-            [curve.label.as_str().into()].into_iter().chain(times).collect()
-        };
-        let head = ["Time to reach", ">50%", ">90%", ">99%", ">99.9%", ">100%"];
-        Table::new(&head, self.curves.iter().map(row))
-    }
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ class Plot {
       shape,
       colour: (shape.getAttribute(shape.tagName === "polygon" ? "fill" : "stroke") ?? "").toUpperCase(),
     }));
-    this.shapes = shapes.filter(({ shape, colour }) => isData(colour) && !shape.classList.contains("seed"));
+    this.shapes = shapes.filter(({ colour }) => isData(colour));
     if (this.series.size > 1) this.addSwitches();
   }
 

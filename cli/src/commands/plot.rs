@@ -28,6 +28,11 @@ use crate::{
 const MAX_POINTS: usize = 100;
 /// The minimum number of seeds if `--seeds` is not given. Fewer give no useful bands.
 const DEFAULT_SEEDS: u32 = 10;
+/// The columns of the dissemination table that need an explanation.
+const NOTES: [(&str, &str); 2] = [
+    (">100%", "\n100% is the median across updates. The other times pool all updates.\n"),
+    (">push/pull", "push/pull is the percentage of updates that waited for a push/pull sync.\n"),
+];
 
 /// Plot how fast an update spreads, with one curve per setting
 #[derive(clap::Args, Debug)]
@@ -104,7 +109,7 @@ struct Drawing {
 
 impl From<Curves> for Drawing {
     fn from(curves: Curves) -> Self {
-        Self { plot: curves.plot(), summary: Some(curves.table()), csv: Some(curves.csv()) }
+        Self { plot: curves.plot(), summary: Some(curves.table(&[])), csv: Some(curves.csv()) }
     }
 }
 
@@ -160,10 +165,15 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         },
     };
     let Drawing { plot, summary, csv: data } = drawing;
-    let mut text = summary.map_or_else(
+    let mut text = summary.as_ref().map_or_else(
         || format!("{}\n", plot.title),
         |table| table.text(screen.width, screen.color),
     );
+    for (column, note) in NOTES {
+        if summary.as_ref().is_some_and(|table| table.head.iter().any(|head| head == column)) {
+            text += note;
+        }
+    }
     let image = if is_png { plots::png(&plot, PNG_SCALE) } else { plot.svg.into_bytes() };
     write_atomically(out, &image)?;
     text += &format!("\nPlot: {}\n", out.display());
@@ -245,7 +255,12 @@ fn simulate(args: &Args, screen: &Screen) -> Result<Option<Drawing>, Failure> {
     let study = sweep.study(runs.runs);
     let drawing = match args.kind {
         Kind::DnsStages => study.stages().map(Drawing::from),
-        _ => study.dissemination().map(Drawing::from),
+        _ => study.dissemination().map(|curves| {
+            let points = study.labeled_reports().into_iter().zip(&sweep.points);
+            let sources =
+                points.map(|((label, report), point)| (label, &point.checked.plan, report));
+            Drawing { summary: Some(curves.table(&sources.collect::<Vec<_>>())), ..curves.into() }
+        }),
     };
     drawing.map(Some).ok_or_else(|| args.kind.no_data())
 }

@@ -60,7 +60,7 @@ fn two_lock_holders_appear_in_the_verdict_plot_story_and_view() {
         "{}",
         done.out
     );
-    assert!(shell.read("run/plots/locks.svg").contains("A lock has two holders for at least"));
+    assert!(shell.read("run/plots/locks.svg").contains("A lock still has two holders at the end"));
     let html = shell.read("run/report.html");
     let story = ["Consul frees lock job", "node-2 acquires lock job", "\"A lock has two holders\""];
     let places = story.map(|line| html.find(line));

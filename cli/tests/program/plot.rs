@@ -16,6 +16,12 @@ fn one_command_plots_a_curve_per_setting() {
         assert!(svg.contains(label) && csv.contains(&format!("\n{label},update,0,0,")), "{csv}");
     }
     assert!(svg.contains("nodes not yet reached"));
+    let waited = |label: &str| {
+        let row = done.out.lines().find(|line| line.contains(label)).expect("a row");
+        row.rsplit(' ').next().and_then(|cell| cell.strip_suffix('%')?.parse::<f64>().ok())
+    };
+    assert!(waited("retransmit_mult 1") > Some(50.0), "{}", done.out);
+    assert_eq!(waited("retransmit_mult 4"), Some(0.0), "{}", done.out);
 
     shell.write("mine.csv", "important");
     for (arguments, message) in
@@ -43,7 +49,7 @@ fn every_results_directory_has_the_plot_and_can_be_plotted_again() {
         assert_eq!(shell.run(&format!("plot {page} -o again.svg")).code, 0);
         assert_eq!(shell.read("again.svg"), svg);
         let html = shell.read(&format!("{page}/{page}.html"));
-        let order = ["id=\"Scorecard\"", "id=\"plot-dissemination\"", "<nav"].map(|s| html.find(s));
-        assert!(order[0].is_some() && order.is_sorted(), "{command}: {order:?}");
+        let (open, _) = html.split_once("<details").expect("the page has collapsed parts");
+        assert!(open.contains("id=\"plot-dissemination\""), "{command}");
     }
 }

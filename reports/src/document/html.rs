@@ -8,24 +8,30 @@ use minijinja::{Environment, Value, context, escape_formatter, value::Serde};
 use wavetank_sim_core::sanitize::{sanitize_json, sanitize_plain};
 use wavetank_web::{BASE_STYLE, PLAYER_STYLE};
 
-use super::{Document, Headline, table};
+use super::{Block, Document, Headline, Incident, Section, Visibility, table};
 use crate::{
-    plots::Plot, replay::Replay, report::Statistic, terminal::lines::words, vocabulary::full_name,
+    plots::{PlanFacts, Plot},
+    replay::Replay,
+    report::{Report, Statistic},
+    terminal::lines::words,
+    vocabulary::full_name,
 };
 
 const TEMPLATE: &str = include_str!("template.html");
 const STYLE: &str = include_str!("style.css");
+/// The maximum number of plots between the summary of a run and its replay.
+const MAX_PLOTS: usize = 3;
 /// The script that shows the replay of a run.
 const START_PLAYER_SCRIPT: &str = "new Player(document.getElementById(\"player\"))\
     .show(JSON.parse(document.getElementById(\"replay\").textContent));\n";
 
-/// Renders the page with the given plots and embedded JSON. For run reports, `opening` provides the
-/// headline and an optional replay.
+/// Renders the page with the given plots and embedded JSON. For run reports, `run` provides the
+/// headline, the data of the incident and an optional replay.
 pub(crate) fn render(
     document: &Document,
     plots: &[Plot],
     json: &str,
-    opening: Option<(&Headline, Option<&Replay>)>,
+    run: Option<(&Headline, &Report, &PlanFacts, Option<&Replay>)>,
 ) -> String {
     let mut environment = Environment::new();
     // Text of the document is sanitized and escaped; the template's own parts are marked as safe.
@@ -43,7 +49,7 @@ pub(crate) fn render(
     environment.add_template("page.html", TEMPLATE).expect("the template is valid");
     let template = environment.get_template("page.html").expect("the template was just added");
     let safe = |text: &str| Value::from_safe_string(text.to_owned());
-    let plot = |plot: &Plot| {
+    let plot = |plot: &&Plot| {
         context! {
             name => &plot.name,
             title => &plot.title,
@@ -54,21 +60,34 @@ pub(crate) fn render(
     };
     // Escape JSON so that it cannot close the enclosing script element.
     let script_safe = |json: &str| safe(&sanitize_json(json).replace('<', "\\u003c"));
-    let replay = opening.and_then(|(_, replay)| replay);
+    let replay = run.and_then(|(.., replay)| replay);
+    let incident = run.and_then(|(_, report, plan_facts, _)| Incident::new(report, plan_facts));
+    // Without an incident, one plot goes next to the summary, unless a wide table needs the room.
+    let is_wide = |block: &Block| matches!(block, Block::Table(table) if table.head.len() > 4);
+    let summary = document.sections.iter().filter(|section| is_summary(section));
+    let has_room = run.is_some() || !summary.clone().flat_map(|s| &s.blocks).any(is_wide);
+    let (mut shown, mut folded): (Vec<_>, Vec<_>) = plots.iter().partition(|p| !p.is_diagnostic);
+    let lead = shown.iter().position(|plot| plot.name == "dissemination").unwrap_or(0);
+    let lead = (incident.is_none() && has_room && !shown.is_empty()).then(|| shown.remove(lead));
+    if run.is_some() && shown.len() > MAX_PLOTS {
+        folded = [shown.split_off(MAX_PLOTS), folded].concat();
+    }
     let replay_json = replay.map(|r| serde_json::to_string(r).expect("a replay is plain data"));
     let mut script = wavetank_web::report_script();
     if replay.is_some() {
         script += START_PLAYER_SCRIPT;
     }
     let context = context! {
-        headline => opening.map(|(headline, _)| Value::from(Serde(headline))),
+        headline => run.map(|(headline, ..)| Value::from(Serde(headline))),
+        verdict => document.tone.headline(&document.verdict),
+        incident => Value::from(Serde(&incident)),
+        summary => Value::from(Serde(summary.collect::<Vec<_>>())),
         seed => replay.map(|replay| replay.seed),
         replay => replay_json.as_deref().map(script_safe),
         page => Value::from(Serde(document)),
-        plots => plots.iter().map(plot).collect::<Vec<_>>(),
-        has_seeds => plots.iter().any(|plot| plot.svg.contains("class=\"seed\"")),
-        scorecard => super::LEAD_SECTION,
-        mark => document.tone.mark().0,
+        lead => lead.as_ref().map(plot),
+        plots => shown.iter().map(plot).collect::<Vec<_>>(),
+        folded_plots => folded.iter().map(plot).collect::<Vec<_>>(),
         data => script_safe(json),
         style => safe(&[BASE_STYLE, PLAYER_STYLE, STYLE].concat()),
         script => safe(&script),
@@ -76,13 +95,20 @@ pub(crate) fn render(
     template.render(context).expect("the template fits the page")
 }
 
+const fn is_summary(section: &Section) -> bool {
+    matches!(section.visibility, Visibility::NotInText | Visibility::Everywhere)
+}
+
 /// Splits a table cell into lines: a value and its interval, or a metric's description and its
 /// name.
 fn cell_parts(text: Cow<'_, str>) -> Vec<String> {
-    match (table::split_interval(&text), Statistic::parse(&text)) {
+    let interval = table::split_interval(&text).filter(|(_, interval)| interval.contains(".."));
+    match (interval, Statistic::parse(&text)) {
         (Some((value, interval)), _) => vec![value, interval.replace("..", " to ")],
-        (None, Ok(statistic)) => vec![full_name(&statistic), text.into_owned()],
-        (None, Err(_)) => vec![text.into_owned()],
+        (None, Ok(statistic)) if text.contains(':') => {
+            vec![full_name(&statistic), text.into_owned()]
+        }
+        (None, _) => vec![text.into_owned()],
     }
 }
 
@@ -142,7 +168,8 @@ mod tests {
             assert!(!page.contains(reference), "{reference}");
         }
         assert_eq!(page, rendered(&report));
-        assert_eq!(page.matches("<figure").count(), page.matches("<svg").count());
+        let (open, _) = page.split_once("<details").expect("the page has collapsed parts");
+        assert!((1..=4).contains(&open.matches("<svg").count()));
     }
 
     #[test]
@@ -157,13 +184,13 @@ mod tests {
         let thresholds = [("detection.first", "p(50) < 20s"), ("dissemination.t100", "max < 5s")];
         let page = rendered(&report("x", &thresholds));
         assert!(
-            page.contains("1 of 2 thresholds failed"),
+            page.contains("FAIL: 1 of 2 thresholds failed"),
             "missing samples must fail a threshold on the maximum"
         );
         assert_eq!(
             (page.matches("✓").count(), page.matches("✗").count()),
-            (1, 2),
-            "expected one symbol per threshold and one for the verdict"
+            (1, 1),
+            "expected one symbol per threshold"
         );
         let page = rendered(&report("x", &thresholds[..1]));
         assert!(page.contains("1 of 1 threshold met"));

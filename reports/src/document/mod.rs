@@ -6,6 +6,7 @@
 
 mod headline;
 pub(crate) mod html;
+mod incident;
 pub(crate) mod markdown;
 mod table;
 mod text;
@@ -16,6 +17,7 @@ use wavetank_sim_core::sanitize::sanitize_plain;
 use crate::{plots::Plot, terminal::Tone};
 
 pub use headline::{Headline, MetricByRun};
+pub use incident::Incident;
 pub use table::{Cell, Table};
 
 /// The title of the section that HTML reports show first.

@@ -21,7 +21,7 @@ use wavetank_sim_core::sanitize::{sanitize_line, sanitize_plain};
 
 use super::{
     png::encode,
-    sheet::{Anchor, FONT_HEIGHT, Font, Mark, PAPER, Rgb, SEED_COLOR, SVG_SCALE, Sheet},
+    sheet::{Anchor, FONT_HEIGHT, Font, Mark, PAPER, Rgb, SVG_SCALE, Sheet},
     signature,
 };
 
@@ -38,13 +38,10 @@ pub(super) fn svg(sheet: &Sheet, name: &str, title: &str) -> String {
     let body = raw.split_once('\n').map_or("", |(_, body)| body);
     let label = sanitize_line(title).replace('&', "&amp;").replace('"', "&quot;");
     let label = label.replace('<', "&lt;").replace('>', "&gt;");
-    let Rgb(r, g, b) = SEED_COLOR;
-    let seed = format!(" stroke=\"#{r:02X}{g:02X}{b:02X}\"");
     // The body contains user-provided names.
     let body = sanitize_plain(body)
         .replace(" font-family=\"sans-serif\"", "")
         .replace(" opacity=\"1\"", "")
-        .replace(&seed, &format!(" class=\"seed\"{seed}"))
         .replace("\n</text>", "</text>");
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" role=\"img\" \

@@ -7,13 +7,12 @@ use super::{
     Plot,
     input::Inputs,
     sheet::{Annotations, BLUE, Panel, Sheet, Stroke, Swatch, VERMILION, left_margin},
-    spread::decimate,
     ticks::{Axis, duration_text},
 };
 use crate::units::plural;
 
-/// Draws the plot; `None` without samples.
-pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
+/// Plots how long crashes took to detect. Returns `None` if there are no samples.
+pub(super) fn detection(inputs: &Inputs) -> Option<Plot> {
     let (first, all) = (&inputs.detection_first, &inputs.detection_all);
     let crashes = first.len().max(all.len());
     if crashes == 0 {
@@ -45,12 +44,10 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
     let mut sheet = Sheet::new();
     let many = plural(crashes, "crash");
     let runs = plural(inputs.runs, "run");
-    let by_first_words = words(first, "first detection", "never detected");
-    let by_all_words = words(all, "detection by all nodes", "never detected by all nodes");
-    let subtitle = format!("{many} in {runs}; {by_first_words}; {by_all_words}.");
-    sheet.header(&finding(inputs), &subtitle, &legend);
+    let title = "Failure detection";
+    sheet.header(title, &format!("{many} in {runs}."), &legend);
     let (x, unit) = Axis::time(0.0, end, 5);
-    let title = format!("time since the crash ({unit})");
+    let x_title = format!("time since the crash ({unit})");
     let y = Axis::percent();
     let words: Vec<_> = marks
         .iter()
@@ -59,13 +56,14 @@ pub(super) fn sheet(inputs: &Inputs) -> Option<Sheet> {
     let annotations = Annotations { named: &words, shows_words: true };
     let y_title = "crashes detected";
     let panel =
-        sheet.panel(left_margin([&y]), (x, Some(&title)), (y, y_title), &annotations, 190.0);
+        sheet.panel(left_margin([&y]), (x, Some(&x_title)), (y, y_title), &annotations, 190.0);
     for (samples, stroke) in [(first, by_first), (all, by_all)] {
         if !samples.is_empty() {
             sheet.line(ecdf_points(&panel, samples, end), stroke);
         }
     }
-    Some(sheet)
+    let caption = "A curve ends below 100% if some crashes were never detected.";
+    Some(Plot::new("detection".into(), title.into(), caption, sheet))
 }
 
 /// Plots how long failed Serf members took to reconnect. Returns `None` if there are no samples.
@@ -74,17 +72,13 @@ pub(super) fn reconnects(inputs: &Inputs) -> Option<Plot> {
     if samples.is_empty() {
         return None;
     }
-    let title = match median(samples) {
-        Some(after) => format!("Median reconnect time is {}", duration_text(after)),
-        None => "Most failed members never reconnect".to_owned(),
-    };
+    let title = "Reconnect time".to_owned();
     let occasions = plural(samples.len(), "returning member");
     let runs = plural(inputs.runs, "run");
     let last = samples.iter().filter_map(|v| *v).max().unwrap_or(inputs.simulated).max(1);
     let end = last as f64 * 1.06;
     let mut sheet = Sheet::new();
-    let words = words(samples, "reconnection", "never reconnected");
-    sheet.header(&title, &format!("{occasions} in {runs}; {words}."), &[]);
+    sheet.header(&title, &format!("{occasions} in {runs}."), &[]);
     let (x, unit) = Axis::time(0.0, end, 5);
     let x_title = format!("time since the member became reachable ({unit})");
     let (y, y_title) = (Axis::percent(), "members reconnected");
@@ -95,27 +89,6 @@ pub(super) fn reconnects(inputs: &Inputs) -> Option<Plot> {
     let caption = "Time from the end of a partition or a restart until the first node that had marked the member failed \
         marks it alive again. The curve ends below 100% if some members never reconnected.";
     Some(Plot::new("reconnect".into(), title, caption, sheet))
-}
-
-/// Returns a title with the median time until all nodes detect a crash.
-pub(super) fn finding(inputs: &Inputs) -> String {
-    match (inputs.detection_all.len(), median(&inputs.detection_all)) {
-        (0, _) => "Failure detection time".to_owned(),
-        (1, Some(after)) => format!("All nodes detect the crash within {}", duration_text(after)),
-        (1, None) => "Some nodes never detect the crash".to_owned(),
-        (_, Some(after)) => {
-            format!("Median failure detection time is {}", duration_text(after))
-        }
-        (_, None) => "Most crashes are never detected by all nodes".to_owned(),
-    }
-}
-
-/// Returns the median of sorted samples, as computed in reports. If exactly half are missing,
-/// returns the largest finite sample. Returns `None` if more are missing or there are no samples.
-fn median(samples: &[Option<Nanos>]) -> Option<Nanos> {
-    let at = |index: usize| samples.get(index).copied().flatten();
-    let lower = at(samples.len().saturating_sub(1) / 2)?;
-    Some(lower.midpoint(at(samples.len() / 2).unwrap_or(lower)))
 }
 
 /// Returns the steps of the cumulative distribution. Missing samples are never reached.
@@ -131,17 +104,21 @@ fn ecdf_points(panel: &Panel, samples: &[Option<Nanos>], end: f64) -> Vec<(f64, 
     decimate(corners.into_iter().map(|(t, v)| panel.at(t, v)))
 }
 
-/// Describes the slowest sample, or counts the missing ones.
-fn words(samples: &[Option<Nanos>], done: &str, not_done: &str) -> String {
-    let missing = samples.iter().filter(|v| v.is_none()).count();
-    let not_done = format!("{} {not_done}", if missing == 1 { "was" } else { "were" });
-    let last = samples.iter().filter_map(|v| *v).max();
-    match (missing, last) {
-        (0, Some(only)) if samples.len() == 1 => format!("{done} took {}", duration_text(only)),
-        (0, Some(last)) => format!("{done} took up to {}", duration_text(last)),
-        (0, None) => "not measured".into(),
-        (missing, _) => format!("{missing} {not_done}"),
+/// Keeps only the first and last point in each half unit of width, since more are not visible.
+fn decimate(points: impl Iterator<Item = (f64, f64)>) -> Vec<(f64, f64)> {
+    let column = |x: f64| (x * 2.0).round() as i64;
+    let mut kept: Vec<(f64, f64)> = Vec::new();
+    for point in points {
+        match kept.as_slice() {
+            [.., a, b] if column(a.0) == column(point.0) && column(b.0) == column(point.0) => {
+                if let Some(last) = kept.last_mut() {
+                    *last = point;
+                }
+            }
+            _ => kept.push(point),
+        }
     }
+    kept
 }
 
 #[cfg(test)]
@@ -149,14 +126,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_title_shows_the_same_median_as_the_report() {
-        const SECOND: Nanos = 1_000_000_000;
-        let title = |detection_all: &[Option<Nanos>]| {
-            finding(&Inputs { detection_all: detection_all.to_vec(), ..Inputs::default() })
-        };
-        let [seven, eleven] = [7, 11].map(|seconds| Some(seconds * SECOND));
-        assert_eq!(title(&[seven, eleven]), "Median failure detection time is 9.00s");
-        assert_eq!(title(&[seven, None]), "Median failure detection time is 7.00s");
-        assert_eq!(title(&[seven, None, None]), "Most crashes are never detected by all nodes");
+    fn decimation_keeps_the_endpoints_and_thins_each_column() {
+        let line: Vec<_> = (0..1000).map(|i| (f64::from(i) / 100.0, f64::from(i))).collect();
+        let thinned = decimate(line.iter().copied());
+        assert!(thinned.len() < 50);
+        assert_eq!((thinned.first(), thinned.last()), (line.first(), line.last()));
     }
 }

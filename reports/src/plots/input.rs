@@ -6,11 +6,12 @@ use wavetank_protocol::{Nanos, formulas::suspicion_limits};
 use wavetank_sim_core::{
     metrics::{self, Metric},
     net::mean_loss,
-    outcome::{Incident, PerformedEntry, StatusTimeline},
-    plan::{Action, Entry, PathFault, Plan, RepeatInterval},
+    outcome::{Incident, PerformedEntry},
+    plan::{Action, AppAction, Entry, PathFault, Plan, RepeatInterval},
 };
 
 use crate::{
+    document::Incident as IncidentPicture,
     report::dissemination::Curves,
     report::{Report, Run, RunMetric},
     stages::Stages,
@@ -29,6 +30,43 @@ pub struct PlanFacts {
     /// The partition's duration in nanoseconds, if the timeline has exactly one partition and no
     /// other event that blocks traffic.
     pub partition_duration: Option<Nanos>,
+    /// The timeline events that are faults or change the cluster, by ID.
+    pub faults: BTreeMap<String, FaultLength>,
+}
+
+/// How long a timeline event lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultLength {
+    /// The event takes no time, or an unknown time.
+    Instant,
+    /// The event starts processes.
+    Start,
+    /// The event lasts for this many nanoseconds.
+    For(Nanos),
+    /// The event lasts until its nodes start again.
+    UntilStart,
+    /// The event lasts until the end of the run.
+    RestOfRun,
+}
+
+impl FaultLength {
+    /// Returns `None` for an event that only sends a message.
+    fn of(entry: &Entry) -> Option<Self> {
+        Some(match (&entry.action, entry.duration) {
+            (Action::Update { .. }, _) => return None,
+            (action, None) if action.is_condition() => Self::RestOfRun,
+            (action, Some(length)) if action.is_condition() => Self::For(length),
+            (action, _) if action.starts_processes() => Self::Start,
+            (Action::Crash { .. }, length) => length.map_or(Self::UntilStart, Self::For),
+            (Action::App { what, .. }, _) if is_message(what) => return None,
+            (Action::Serf { .. }, _) if !entry.action.changes_cluster() => return None,
+            _ => Self::Instant,
+        })
+    }
+}
+
+const fn is_message(action: &AppAction) -> bool {
+    matches!(action, AppAction::Broadcast { .. } | AppAction::Send { .. })
 }
 
 impl PlanFacts {
@@ -47,8 +85,10 @@ impl PlanFacts {
             interval: config.gossip_interval,
             loss: mean_loss(&plan.network.default.loss),
         };
+        let fault = |entry: &Entry| Some((entry.id.clone(), FaultLength::of(entry)?));
         let gossips = config.gossip_interval > 0 && config.gossip_nodes > 0;
         Self {
+            faults: plan.timeline.iter().filter_map(fault).collect(),
             partition_duration: only_partition_duration(plan),
             convergence_formula: gossips.then_some(formula),
             suspicion: suspicion_range(plan, nodes),
@@ -126,17 +166,6 @@ impl ConvergenceFormula {
     }
 }
 
-/// The dissemination of one change in one run.
-#[derive(Clone, Debug, PartialEq)]
-pub struct SpreadCurve<'a> {
-    /// The time from the change to the end of the run.
-    pub time_left: Nanos,
-    /// The number of live, reachable nodes.
-    pub members: u64,
-    /// Pairs of nanoseconds since the change and the number of nodes reached.
-    pub points: &'a [(Nanos, f64)],
-}
-
 /// One curve of one run over simulated time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Series<'a> {
@@ -166,20 +195,6 @@ pub struct Inputs<'a> {
     pub(super) locks: Option<super::Locks<'a>>,
     /// The servers' roles in the worst run.
     pub(super) roles: Option<super::roles::Roles<'a>>,
-    /// Dissemination curves of membership changes by timeline event, one per occurrence and run.
-    pub dissemination: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Dissemination curves of application messages, by timeline event.
-    pub messages: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Dissemination curves of user events, by timeline event.
-    pub events: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Dissemination curves of queries, by timeline event.
-    pub queries: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Arrival curves of query acks, by timeline event.
-    pub acks: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// Failure detection curves of crashes, by timeline event.
-    pub detection: BTreeMap<String, Vec<SpreadCurve<'a>>>,
-    /// The number of changes without a curve, by timeline event.
-    pub undrawn: BTreeMap<&'a str, u64>,
     /// Sorted samples of `detection.first`. Missing samples are infinite and sort last.
     pub detection_first: Vec<Option<Nanos>>,
     /// Sorted samples of `detection.all`, with missing samples last.
@@ -190,8 +205,6 @@ pub struct Inputs<'a> {
     pub false_positives: Vec<(Nanos, Points)>,
     /// Whether some false positives are not plotted, because a run lists only the worst ones.
     pub has_unlisted_false_positives: bool,
-    /// The first run's seed, and its nodes' views of the nodes that crashed or left.
-    pub timelines: (u64, &'a [StatusTimeline]),
     /// Curves over the whole run, by name.
     pub curves: BTreeMap<String, Vec<Series<'a>>>,
     /// The time and action of each timeline event to annotate in plots of the whole run.
@@ -201,18 +214,20 @@ pub struct Inputs<'a> {
 impl<'a> Inputs<'a> {
     /// Collects the plot data from a report.
     pub fn new(report: &'a Report, plan_facts: PlanFacts) -> Self {
+        let seed = IncidentPicture::new(report, &plan_facts).map(|incident| incident.seed);
+        // Nodes that learn of a restart by joining leave nothing to plot.
+        let takes_time = |all: &Curves| all.curves.iter().any(|curve| curve.points.len() > 1);
         let mut inputs = Self {
             plan_facts,
-            pooled: report.dissemination(),
+            pooled: report.dissemination().filter(takes_time),
             stages: Stages::new([(report.scenario.name.clone(), report)]),
             locks: super::Locks::new(report),
-            roles: super::roles::Roles::new(report),
+            roles: super::roles::Roles::new(report, seed),
             runs: report.runs.len(),
             simulated: report.runs.iter().map(|r| r.simulated_ns).max().unwrap_or(0),
             detection_first: samples(report, &metrics::DETECTION_FIRST),
             detection_all: samples(report, &metrics::DETECTION_ALL),
             reconnects: samples(report, &metrics::RECONNECT_TIME),
-            timelines: report.runs.first().map_or((0, &[][..]), |r| (r.seed, &r.status_timelines)),
             false_positives: report
                 .runs
                 .iter()
@@ -224,37 +239,13 @@ impl<'a> Inputs<'a> {
             common_entries: common_entries(report),
             ..Self::default()
         };
-        for (entry, count) in report.runs.iter().flat_map(|r| &r.unlisted.curves) {
-            *inputs.undrawn.entry(entry).or_default() += count;
-        }
         let ends: BTreeMap<_, _> = report.runs.iter().map(|r| (r.seed, r.simulated_ns)).collect();
-        for (name, curve) in
-            report.curves.iter().flat_map(|(name, all)| all.iter().map(|c| (name.as_str(), c)))
-        {
-            let (seed, points) = (curve.seed, curve.points.as_slice());
-            let end = ends.get(&seed).copied().unwrap_or(inputs.simulated);
-            let map = match name {
-                _ if curve.occurrence.is_empty() => {
-                    inputs.curves.entry(name.into()).or_default().push(Series { end, points });
-                    continue;
-                }
-                "dissemination" => &mut inputs.dissemination,
-                "detection" => &mut inputs.detection,
-                "broadcast" | "silence" | "direct" | "ring" | "endpoint" => &mut inputs.messages,
-                "event" => &mut inputs.events,
-                "query" => &mut inputs.queries,
-                "query.acks" => &mut inputs.acks,
-                _ => continue,
-            };
-            let entry = curve
-                .occurrence
-                .split_once('#')
-                .map_or(curve.occurrence.as_str(), |(entry, _)| entry);
-            map.entry(entry.into()).or_default().push(SpreadCurve {
-                time_left: end.saturating_sub(curve.at_ns),
-                members: curve.members,
-                points,
-            });
+        for (name, curves) in &report.curves {
+            for curve in curves.iter().filter(|curve| curve.occurrence.is_empty()) {
+                let end = ends.get(&curve.seed).copied().unwrap_or(inputs.simulated);
+                let series = Series { end, points: &curve.points };
+                inputs.curves.entry(name.clone()).or_default().push(series);
+            }
         }
         inputs
     }
@@ -267,12 +258,6 @@ impl<'a> Inputs<'a> {
     /// Whether some run of a curve ended before the longest.
     pub(super) fn has_early_end(&self, name: &str) -> bool {
         self.curve(name).iter().any(|series| series.end < self.simulated)
-    }
-
-    /// The largest value of a curve in any run.
-    pub(super) fn peak(&self, name: &str) -> f64 {
-        let points = self.curve(name).iter().flat_map(|series| series.points);
-        points.map(|point| point.1).fold(0.0, f64::max)
     }
 
     /// Whether a curve was anything but 0 in any run.

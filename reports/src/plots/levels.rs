@@ -33,11 +33,23 @@ pub(super) const fn level<'a>(curve: &'a str, y: &'a str, color: Rgb) -> LevelCu
     LevelCurve { curve, y, color, whole: true, factor: 1.0 }
 }
 
+/// Draws the curves that are not always 0; `None` if there are none.
+pub(super) fn nonzero(
+    inputs: &Inputs,
+    name: &str,
+    title: &str,
+    caption: &str,
+    levels: &[LevelCurve],
+) -> Option<Plot> {
+    let shown = levels.iter().copied().filter(|level| inputs.is_ever_nonzero(level.curve));
+    plot(inputs, name, title, caption, &shown.collect::<Vec<_>>())
+}
+
 /// Draws the curves that the report has; `None` if it has none of them.
 pub(super) fn plot(
     inputs: &Inputs,
     name: &str,
-    title: String,
+    title: &str,
     caption: &str,
     levels: &[LevelCurve],
 ) -> Option<Plot> {
@@ -55,7 +67,7 @@ pub(super) fn plot(
     } else {
         vec![(Swatch::Line(mean), "this run".to_string())]
     };
-    sheet.header(&title, "", &legend);
+    sheet.header(title, "", &legend);
     let (panel_height, ticks) = if present.len() == 1 { (150.0, 4) } else { (78.0, 2) };
     let bins: Vec<_> =
         present.iter().map(|l| pooled(inputs.curve(l.curve), inputs.simulated, l.factor)).collect();
@@ -85,7 +97,7 @@ pub(super) fn plot(
         sheet.area(band, tint(level.color, 0.3));
         sheet.line(mean, Stroke::solid(level.color, 1.8));
     }
-    Some(Plot::new(name.into(), title, caption, sheet))
+    Some(Plot::new(name.into(), title.into(), caption, sheet))
 }
 
 /// Returns each bin's mean, minimum and maximum over the runs that had not yet ended.

@@ -62,14 +62,13 @@ impl<'a> Locks<'a> {
     /// Returns the plot `locks`.
     pub fn plot(&self) -> Plot {
         let (mut sheet, end) = (Sheet::new(), self.run.simulated_ns);
-        let time = duration_text(self.overlap());
         let title = match self.overlaps.last() {
             None if !self.run.preconditions.contains(Precondition::Lock.name()) => {
                 "No lock is acquired".to_owned()
             }
             None => "No lock has two holders".to_owned(),
-            Some(last) if last.1 == end => format!("A lock has two holders for at least {time}"),
-            Some(_) => format!("A lock has two holders for {time}"),
+            Some(last) if last.1 == end => "A lock still has two holders at the end".to_owned(),
+            Some(_) => "A lock has two holders".to_owned(),
         };
         let swatch = |i: usize| (Swatch::Bar(style(i).0, style(i).1), LOCK_STATES[i].to_owned());
         let mut legend: Vec<_> = (0..LOCK_STATES.len()).map(swatch).collect();

@@ -11,7 +11,6 @@
 )]
 
 pub(crate) mod bands;
-mod delegates;
 pub(crate) mod dissemination;
 pub(crate) mod dots;
 #[cfg_attr(target_arch = "wasm32", path = "draw_wasm.rs")]
@@ -28,36 +27,28 @@ pub(crate) mod marker;
 mod png;
 mod roles;
 pub(crate) mod scale;
+mod serf;
 pub mod sheet;
-mod spread;
 mod stack;
 mod stages;
 pub(crate) mod steps;
 pub mod ticks;
-mod views;
 
-pub use input::{ConvergenceFormula, Inputs, PlanFacts, Series, SpreadCurve};
+pub use input::{ConvergenceFormula, FaultLength, Inputs, PlanFacts, Series};
 pub use locks::Locks;
 
 use wavetank_sim_core::metrics;
 
-use crate::{
-    report::{dissemination::Curves, stages::Stages},
-    units::plural,
-};
+use crate::report::{dissemination::Curves, stages::Stages};
 use levels::{LevelCurve, level};
 use sheet::{BLUE, ORANGE, Sheet, VERMILION};
-use spread::SpreadKind;
-
-/// The maximum number of timeline events that get their own plot, per kind of plot.
-const MAX_ENTRY_PLOTS: usize = 6;
 
 /// A finished plot.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plot {
     /// File name without extension, unique within a report.
     pub name: String,
-    /// The title, which states the main result.
+    /// The title.
     pub title: String,
     /// A short explanation of how to read the plot.
     pub caption: String,
@@ -65,6 +56,8 @@ pub struct Plot {
     pub svg: String,
     /// The axes and series as JSON, used for tooltips in the HTML report.
     pub(crate) frames: String,
+    /// Whether the HTML report always collapses the plot.
+    pub(crate) is_diagnostic: bool,
     sheet: Sheet,
 }
 
@@ -77,6 +70,7 @@ impl Plot {
             name,
             title,
             caption: caption.into(),
+            is_diagnostic: false,
             sheet,
         }
     }
@@ -100,99 +94,45 @@ pub fn signature(name: &str) -> String {
     format!("(wavetank: {})", name.chars().map(plain).collect::<String>())
 }
 
-/// Returns every plot that has data, in report order.
+/// Returns every plot that has data, starting with those that bear most on the scenario.
 pub fn all(inputs: &Inputs) -> Vec<Plot> {
     let mut plots: Vec<Plot> = inputs.locks.iter().map(Locks::plot).collect();
     plots.extend(inputs.stages.iter().map(Stages::plot));
     plots.extend(inputs.roles.iter().map(roles::Roles::plot));
+    plots.extend(false_positives(inputs));
     plots.extend(inputs.pooled.iter().map(Curves::plot));
-    let mut caption =
-        "Includes the nodes that were running and reachable when the change happened.".to_owned();
-    if inputs.plan_facts.convergence_formula.is_some() {
-        caption += " The dashed line is the formula from Serf's former convergence simulator, which ignores \
-                latency, the retransmit limit, piggybacking on probes and push/pull syncs.";
-    }
-    let words = ["time since the change", "nodes that received the update", "reach all nodes"];
-    let updates = SpreadKind { name: "spread", words, formula: true, caption: &caption };
-    plots.extend(updates.plots(inputs, &inputs.dissemination));
-    plots.extend(delegates::spreads(inputs));
-    if let Some(sheet) = ecdf::sheet(inputs) {
-        let caption = "A curve ends below 100% if some crashes were never detected.";
-        plots.push(Plot::new("detection".into(), ecdf::finding(inputs), caption, sheet));
-    }
-    plots.extend(ecdf::reconnects(inputs));
-    let caption = "The curve is flat until a probe fails and the suspicion timeout expires.";
-    let words = [
-        "time since the crash",
-        "nodes that marked the crashed node dead",
-        "be detected by all nodes",
-    ];
-    let crashes = SpreadKind { name: "detection-spread", words, formula: false, caption };
-    plots.extend(crashes.plots(inputs, &inputs.detection));
-    let (seed, timelines) = &inputs.timelines;
-    for (i, timeline) in timelines.iter().enumerate() {
-        let caption = "Bars grow taller from alive to suspect to dead. The dotted line marks the crash or leave. With \
-            more than 64 observers, only a sample is shown.";
-        if let Some(sheet) = views::sheet(*seed, timeline) {
-            let title = views::finding(timeline);
-            plots.push(Plot::new(numbered("views", i), title, caption, sheet));
-        }
-    }
+    plots.extend(ecdf::detection(inputs));
     let caption = "A record is one node's view of another node. Each panel has its own scale.";
-    let counts = [
-        level("alive", "alive records", BLUE),
+    let records = [
         level("suspect", "suspect records", ORANGE),
         level("dead", "dead or left records", VERMILION),
     ];
-    let dead_records = |n: f64| plural(n, "dead or left record");
-    let title = match ["suspect", "dead"].map(|curve| inputs.peak(curve)) {
-        [0.0, 0.0] => "No node is suspected or marked dead".to_owned(),
-        [0.0, dead] => format!("Up to {}", dead_records(dead)),
-        [suspect, 0.0] => format!("Up to {}", plural(suspect, "suspect record")),
-        [suspect, dead] => format!("Up to {suspect} suspect and {}", dead_records(dead)),
-    };
-    plots.extend(levels::plot(inputs, "records", title, caption, &counts));
-    plots.extend(false_positives(inputs));
+    plots.extend(levels::nonzero(inputs, "records", "Suspect and dead members", caption, &records));
+    plots.extend(ecdf::reconnects(inputs));
     plots.extend(stack::plot(inputs));
-    let caption = "Broadcasts waiting to be sent. A queue that does not drain means that the cluster cannot keep up.";
-    let queue = [
-        LevelCurve {
-            whole: false,
-            ..level(metrics::QUEUE_DEPTH.name, "mean queue depth per node", BLUE)
-        },
-        level(metrics::QUEUE_DEPTH_MAX.name, "max queue depth on any node", BLUE),
-    ];
-    if queue.iter().any(|level| inputs.is_ever_nonzero(level.curve)) {
-        let title = format!(
-            "Queue depth peaks at {}",
-            plural(inputs.peak(metrics::QUEUE_DEPTH_MAX.name), "broadcast")
-        );
-        plots.extend(levels::plot(inputs, "queue", title, caption, &queue));
-    }
-    plots.extend(delegates::levels(inputs));
+    plots.extend(diagnostics(inputs).into_iter().map(|plot| Plot { is_diagnostic: true, ..plot }));
+    plots
+}
+
+/// Plots the internal state of the protocols.
+fn diagnostics(inputs: &Inputs) -> Vec<Plot> {
+    let mean = |curve, y| LevelCurve { whole: false, ..level(curve, y, BLUE) };
     let tolerance = [level("raft.tolerance", "servers that can fail", BLUE)];
     let caption = "Running voters beyond the quorum. At 0, the next failure ends all writes.";
-    plots.extend(levels::plot(
-        inputs,
-        "tolerance",
-        "Failure tolerance".into(),
-        caption,
-        &tolerance,
-    ));
+    let tolerance = levels::plot(inputs, "tolerance", "Failure tolerance", caption, &tolerance);
+    let caption = "Broadcasts waiting to be sent. A queue that does not drain means that the cluster cannot keep up.";
+    let queue = [
+        mean(metrics::QUEUE_DEPTH.name, "mean queue depth per node"),
+        level(metrics::QUEUE_DEPTH_MAX.name, "max queue depth on any node", BLUE),
+    ];
+    let queue = levels::nonzero(inputs, "queue", "Queue depth", caption, &queue);
     let caption = "Lifeguard's local health score. 0 is healthy, and each additional point slows the node's probes.";
     let health = [
-        LevelCurve {
-            whole: false,
-            ..level(metrics::HEALTH_SCORE.name, "mean health score per node", BLUE)
-        },
+        mean(metrics::HEALTH_SCORE.name, "mean health score per node"),
         level("health.score.max", "max health score on any node", BLUE),
     ];
-    let title = match inputs.peak("health.score.max") {
-        0.0 => "Health score stays at 0 on all nodes".to_owned(),
-        worst => format!("Health score peaks at {worst}"),
-    };
-    plots.extend(levels::plot(inputs, "health", title, caption, &health));
-    plots
+    let health = levels::nonzero(inputs, "health", "Health score", caption, &health);
+    [tolerance, queue, health].into_iter().chain(serf::plots(inputs)).flatten().collect()
 }
 
 /// Plots the number of running nodes marked dead. Returns `None` if there were no false positives.
@@ -209,24 +149,17 @@ fn false_positives(inputs: &Inputs) -> Option<Plot> {
         ..Inputs::default()
     };
     let curve = level(CURVE, "running nodes marked dead", VERMILION);
-    let (most, caption) = if inputs.has_unlisted_false_positives {
-        ("At least", "There were too many false positives to list, so only the worst are shown.")
+    let caption = if inputs.has_unlisted_false_positives {
+        "There were too many false positives to list, so only the worst are shown."
     } else {
-        ("Up to", "Each of these nodes was reachable from the node that declared it dead.")
+        "Each of these nodes was reachable from the node that declared it dead."
     };
-    let members = plural(own.peak(CURVE), "running node");
-    let title = format!("{most} {members} marked dead at the same time");
-    levels::plot(&own, "false-positives", title, caption, &[curve])
-}
-
-/// `name`, `name-2`, `name-3`, ...
-fn numbered(name: &str, index: usize) -> String {
-    if index == 0 { name.into() } else { format!("{name}-{}", index + 1) }
+    levels::plot(&own, "false-positives", "False positives", caption, &[curve])
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use wavetank_protocol::time::{MILLISECOND, SECOND};
+    use wavetank_protocol::time::SECOND;
 
     use super::*;
     use crate::{
@@ -238,16 +171,8 @@ pub(crate) mod tests {
     fn plots(shape: synthetic::Shape) -> Vec<Plot> {
         let outcomes = synthetic::outcomes(shape);
         let report = Report::new(ScenarioInfo::default(), outcomes, &[]);
-        let plan_facts = PlanFacts {
-            convergence_formula: Some(ConvergenceFormula {
-                nodes: shape.nodes,
-                fanout: 3,
-                interval: 200 * MILLISECOND,
-                loss: 0.01,
-            }),
-            suspicion: Some((7 * SECOND, 42 * SECOND)),
-            partition_duration: None,
-        };
+        let suspicion = Some((7 * SECOND, 42 * SECOND));
+        let plan_facts = PlanFacts { suspicion, ..PlanFacts::default() };
         all(&Inputs::new(&report, plan_facts))
     }
 
@@ -311,10 +236,9 @@ pub(crate) mod tests {
         let (first, second) = (plots(shape), plots(shape));
         assert_eq!(first, second);
         let mut names: Vec<_> = first.iter().map(|p| p.name.as_str()).collect();
-        assert_eq!(names.len(), 18);
         names.sort_unstable();
         names.dedup();
-        assert_eq!(names.len(), 18);
+        assert_eq!(names.len(), first.len());
         assert_eq!(png(&first[0], 1), png(&second[0], 1));
     }
 
@@ -367,39 +291,6 @@ pub(crate) mod tests {
         }
         inputs.reconnects.clear();
         assert_eq!(named(&inputs), [false, false]);
-    }
-
-    #[test]
-    fn the_title_gives_a_lower_bound_if_some_false_positives_are_unlisted() {
-        let title = |has_unlisted_false_positives| {
-            let held = vec![(0, 0.0), (5, 64.0)];
-            let false_positives = vec![(9, held)];
-            let inputs = Inputs {
-                runs: 1,
-                simulated: 9,
-                false_positives,
-                has_unlisted_false_positives,
-                ..Inputs::default()
-            };
-            super::false_positives(&inputs).expect("the plot exists").title
-        };
-        assert_eq!(title(false), "Up to 64 running nodes marked dead at the same time");
-        assert_eq!(title(true), "At least 64 running nodes marked dead at the same time");
-    }
-
-    #[test]
-    fn titles_mention_left_records_and_use_the_singular_for_one() {
-        let title = |curve: &str, level: f64, name: &str| {
-            let points = [(0, level)];
-            let series = vec![Series { end: 9, points: &points }];
-            let curves = [(curve.to_owned(), series)].into();
-            let inputs = Inputs { runs: 1, simulated: 9, curves, ..Inputs::default() };
-            all(&inputs).into_iter().find(|plot| plot.name == name).expect("the plot exists").title
-        };
-        let records = |curve, level| title(curve, level, "records");
-        assert_eq!(records("dead", 9.0), "Up to 9 dead or left records");
-        assert_eq!(records("suspect", 1.0), "Up to 1 suspect record");
-        assert_eq!(title("queue.depth.max", 1.0, "queue"), "Queue depth peaks at 1 broadcast");
     }
 
     #[test]

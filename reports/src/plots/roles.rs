@@ -38,10 +38,12 @@ fn style(role: usize) -> (Rgb, f64) {
 }
 
 impl<'a> Roles<'a> {
-    /// Selects the run with the longest total outage, or returns `None` without servers.
-    pub fn new(report: &'a Report) -> Option<Self> {
+    /// Selects the run with `seed`, or else with the longest total outage. Returns `None` without
+    /// servers.
+    pub fn new(report: &'a Report, seed: Option<u64>) -> Option<Self> {
         report.curves.get("raft.role")?;
-        let runs = report.runs.iter().map(|run| {
+        let runs = report.runs.iter().filter(|run| seed.is_none_or(|seed| seed == run.seed));
+        let runs = runs.map(|run| {
             let of_run =
                 |name| report.curves.get(name).into_iter().flatten().filter(|c| c.seed == run.seed);
             let outages = of_run("writes.down")
@@ -57,16 +59,13 @@ impl<'a> Roles<'a> {
     }
 
     pub fn plot(&self) -> Plot {
-        let title = match self.outage() {
-            0 => "No client has a write outage".to_owned(),
-            total => format!("Writes are unavailable for {}", duration_text(total)),
-        };
+        let title = "Raft roles".to_owned();
         let (mut sheet, end) = (Sheet::new(), self.run.simulated_ns);
         let swatch =
             |role: usize| (Swatch::Bar(style(role).0, style(role).1), ROLES[role].to_owned());
         let mut legend: Vec<_> = (0..ROLES.len()).rev().map(swatch).collect();
         legend.push((Swatch::Bar(SHADE, 1.0), "write outage".to_owned()));
-        let subtitle = format!("Seed {}, the worst run. Numbers are Raft terms.", self.run.seed);
+        let subtitle = format!("Seed {}. Numbers are Raft terms.", self.run.seed);
         sheet.header(&title, &subtitle, &legend);
 
         let names: Vec<&str> = self.servers.iter().map(|server| &*server.0.subject).collect();

@@ -36,9 +36,6 @@ pub(crate) const SECONDARY: Rgb = Rgb(0x55, 0x5E, 0x6A);
 pub(crate) const GRID: Rgb = Rgb(0xDF, 0xE3, 0xE8);
 /// The background.
 pub(crate) const PAPER: Rgb = Rgb(0xFF, 0xFF, 0xFF);
-/// The color reserved for per-seed lines. It identifies them in the SVG, so that the HTML report
-/// can hide them.
-pub(crate) const SEED_COLOR: Rgb = Rgb(0x7D, 0xA7, 0xC9);
 // The Okabe-Ito palette, which is safe for color blindness.
 pub(crate) const BLUE: Rgb = Rgb(0x00, 0x72, 0xB2);
 pub(crate) const SKY: Rgb = Rgb(0x56, 0xB4, 0xE9);

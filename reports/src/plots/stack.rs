@@ -1,7 +1,5 @@
 //! A stacked area plot of bandwidth by traffic type, averaged over runs.
 
-use wavetank_sim_core::outcome::Unit;
-
 use super::{
     Plot,
     input::{Inputs, Series},
@@ -11,7 +9,6 @@ use super::{
     steps,
     ticks::Axis,
 };
-use crate::units::human;
 
 /// Curves from the bottom up; neighbors differ in lightness.
 const KINDS: [(&str, &str, Rgb); 4] = [
@@ -53,7 +50,7 @@ pub(super) fn plot(inputs: &Inputs) -> Option<Plot> {
         }
         runs => format!("Mean of {runs} runs."),
     };
-    let title = format!("Total bandwidth peaks at {}", human(high, Unit::BytesPerSecond));
+    let title = "Total bandwidth".to_owned();
     sheet.header(&title, &subtitle, &swatches.collect::<Vec<_>>());
     let (x, time) = Axis::time(0.0, end, 6);
     let x_title = format!("simulated time ({time})");
@@ -83,19 +80,4 @@ pub(super) fn plot(inputs: &Inputs) -> Option<Plot> {
 fn mean(runs: &[Series], time: f64) -> f64 {
     let values = runs.iter().filter(|r| r.end as f64 > time).map(|r| steps::at(r.points, time));
     values.clone().sum::<f64>() / values.count().max(1) as f64
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_title_shows_the_peak_of_the_curve() {
-        let burst: Vec<_> = (0..240).map(|i| (i, if i == 100 { 20_000.0 } else { 0.0 })).collect();
-        let series = vec![Series { end: 240, points: &burst }];
-        let curves = [("bandwidth.gossip".to_owned(), series)].into();
-        let inputs = Inputs { runs: 1, simulated: 240, curves, ..Inputs::default() };
-        let title = plot(&inputs).expect("the plot exists").title;
-        assert_eq!(title, "Total bandwidth peaks at 20.0 kB/s");
-    }
 }

@@ -81,13 +81,10 @@ impl Stages {
         let (first, name) = (&self.rows[0], STAGES[self.rows[0].largest].name);
         if self.rows.iter().any(|row| row.largest != first.largest) {
             "Time for which DNS returns a dead instance, by stage".to_owned()
-        } else if self.rows.len() > 1 {
-            format!("Largest stage of DNS staleness: {name}")
-        } else if first.means.contains(&None) {
+        } else if self.rows.len() == 1 && first.means.contains(&None) {
             format!("A dead instance never leaves DNS; it is stuck in the {name} stage")
         } else {
-            let time = &first.total;
-            format!("DNS returns a dead instance for a mean of {time}; the largest stage is {name}")
+            format!("Largest stage of DNS staleness: {name}")
         }
     }
 }

@@ -5,24 +5,34 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use wavetank_protocol::Nanos;
+use wavetank_sim_core::{
+    expectation::Deadline,
+    metrics::{self, Metric},
+    plan::Plan,
+};
 
-use super::{GroupedSamples, Report, RunCurve};
-use crate::stats::quantile;
+use super::{GroupedSamples, Report, Run, RunCurve};
+use crate::{
+    document::{Cell, Table},
+    stats::quantile,
+    units::time,
+};
 
 /// The name of the CSV file in a results directory.
 pub const CSV_FILE: &str = "dissemination.csv";
 /// The first line of the CSV file.
 pub const CSV_HEADER: &str = "setting,message,time_ns,reached,reached_p10,reached_p90";
 
-/// The curve name and the noun of each kind of message. The first kind that a run has is plotted.
-const MESSAGES: [(&str, &str); 7] = [
-    ("silence", "silence"),
-    ("ring", "ring change"),
-    ("endpoint", "container"),
-    ("broadcast", "broadcast"),
-    ("dissemination", "update"),
-    ("event", "user event"),
-    ("query", "query"),
+/// The curve name, the noun and the time to reach all nodes of each kind of message. The first kind
+/// that a run has is plotted.
+const MESSAGES: [(&str, &str, &Metric); 7] = [
+    ("silence", "silence", &metrics::SILENCES_T100),
+    ("ring", "ring change", &metrics::RING_T100),
+    ("endpoint", "container", &metrics::ENDPOINTS_T100),
+    ("broadcast", "broadcast", &metrics::BROADCAST_T100),
+    ("dissemination", "update", &metrics::DISSEMINATION_T100),
+    ("event", "user event", &metrics::EVENT_T100),
+    ("query", "query", &metrics::QUERY_T100),
 ];
 /// The significant bits of a delay that are kept, which gives an error of at most 3%.
 const DELAY_BITS: u32 = 6;
@@ -34,27 +44,37 @@ pub struct Delays {
     pub message: String,
     /// The delays in nanoseconds, rounded up. Deliveries that never happened are missing.
     pub times: GroupedSamples,
+    /// For each message, the longest pause between two deliveries. If some node never received the
+    /// message, also the time of its last delivery since the start of the run.
+    #[serde(default)]
+    pub pauses: Vec<(Nanos, Option<Nanos>)>,
 }
 
 impl Delays {
     /// Pools the named curves of one run. Returns `None` if it has no dissemination curve.
     pub fn new<'a>(curves: impl Iterator<Item = (&'a str, &'a RunCurve)> + Clone) -> Option<Self> {
         let has = |kind: &str| curves.clone().any(|(name, _)| name == kind);
-        let (kind, noun) = MESSAGES.into_iter().find(|(kind, _)| has(kind))?;
+        let (kind, noun, _) = MESSAGES.into_iter().find(|(kind, ..)| has(kind))?;
         let (mut counts, mut missing) = (BTreeMap::<Nanos, u64>::new(), 0);
+        let mut pauses = Vec::new();
         for (_, curve) in curves.filter(|(name, _)| *name == kind) {
             // The sender has its own message.
-            let mut reached = 1;
+            let (mut reached, mut last, mut pause) = (1, 0, 0);
             for &(time, count) in &curve.points {
                 let step = 1 << (Nanos::BITS - time.leading_zeros()).saturating_sub(DELAY_BITS);
                 let more = (count as u64).saturating_sub(reached);
                 *counts.entry(time.div_ceil(step).saturating_mul(step)).or_default() += more;
                 reached += more;
+                if more > 0 {
+                    (pause, last) = (pause.max(time.saturating_sub(last)), time);
+                }
             }
             missing += curve.members.saturating_sub(reached);
+            let stuck = (reached < curve.members).then_some(curve.at_ns.saturating_add(last));
+            pauses.extend((curve.members > 1).then_some((pause, stuck)));
         }
         let values = counts.into_iter().filter(|(_, count)| *count > 0).collect();
-        Some(Self { message: noun.to_owned(), times: GroupedSamples { missing, values } })
+        Some(Self { message: noun.to_owned(), times: GroupedSamples { missing, values }, pauses })
     }
 
     /// Returns the number of deliveries up to `time`, and the number that were expected.
@@ -98,15 +118,47 @@ pub struct Curves {
 impl Curves {
     /// Builds the curves of labeled reports. Returns `None` if no message spread in any of them.
     pub fn new<'a>(reports: impl IntoIterator<Item = (String, &'a Report)>) -> Option<Self> {
-        let all: Vec<_> = reports.into_iter().map(|(label, r)| (label, delays(r))).collect();
+        let of = |report| delays(report).into_iter().map(|run| run.1).collect::<Vec<_>>();
+        let all: Vec<_> = reports.into_iter().map(|(label, report)| (label, of(report))).collect();
         let has = |noun: &str| all.iter().flat_map(|(_, runs)| runs).any(|run| run.message == noun);
-        let (_, message) = MESSAGES.into_iter().find(|(_, noun)| has(noun))?;
+        let (_, message, _) = MESSAGES.into_iter().find(|(_, noun, _)| has(noun))?;
         let curves = all.into_iter().filter_map(|(label, mut runs)| {
             runs.retain(|run| run.message == message && run.reached(0)[1] > 0.0);
             (!runs.is_empty()).then(|| Curve { label, points: points(&runs) })
         });
         let curves: Vec<Curve> = curves.collect();
         (!curves.is_empty()).then(|| Self { message: message.to_owned(), curves })
+    }
+
+    /// Returns a table of the times by which fractions of all deliveries have happened. If `sources`
+    /// has the plan and the report of each curve, the table also shows how the messages completed.
+    pub fn table(&self, sources: &[(String, &Plan, &Report)]) -> Table {
+        let kind = MESSAGES.into_iter().find(|kind| kind.1 == self.message);
+        let all = kind.map(|kind| kind.2).filter(|_| !sources.is_empty());
+        // Queries are never synced, and the other messages have further ways to catch up.
+        let has_syncs = all.is_some() && ["update", "user event"].contains(&&*self.message);
+        let or_never = |ns: Option<Nanos>| Cell::from(ns.map_or_else(|| "never".to_owned(), time));
+        let row = |curve: &Curve| {
+            let mut row = vec![Cell::from(curve.label.as_str())];
+            row.extend([0.5, 0.9, 0.99].map(|fraction| {
+                or_never(curve.points.iter().find(|p| p.reached >= fraction).map(|p| p.time_ns))
+            }));
+            if let Some((all, (_, plan, report))) =
+                all.zip(sources.iter().find(|s| s.0 == curve.label))
+            {
+                row.push(or_never(report.view(all).median()));
+                let due = |c| Deadline::gossip(c, c.retransmit_mult, plan.cluster.slots()).due;
+                let silence = plan.cluster.configs.iter().map(due).max().unwrap_or(0);
+                let waited = 100.0 * report.stalled(&self.message, silence);
+                let digits =
+                    usize::from(waited > 0.0 && waited < 1.0 || waited > 99.0 && waited < 100.0);
+                row.extend(has_syncs.then(|| format!("{waited:.digits$}%").into()));
+            }
+            row
+        };
+        let head = ["Time to reach", ">50%", ">90%", ">99%", ">100%", ">push/pull"];
+        let columns = 4 + usize::from(all.is_some()) + usize::from(has_syncs);
+        Table::new(&head[..columns], self.curves.iter().map(row))
     }
 
     /// Parses the output of [`Self::csv`].
@@ -135,6 +187,21 @@ impl Report {
     pub fn dissemination(&self) -> Option<Curves> {
         Curves::new([(self.scenario.name.clone(), self)])
     }
+
+    /// Returns the fraction of messages whose gossip died out before it reached all nodes. A node
+    /// sends a message a limited number of times, so gossip has ended once no node has received it
+    /// for `silence`.
+    fn stalled(&self, message: &str, silence: Nanos) -> f64 {
+        let (mut stalled, mut all) = (0_u32, 0_u32);
+        for (run, delays) in delays(self).iter().filter(|(_, delays)| delays.message == message) {
+            for &(pause, stuck) in &delays.pauses {
+                let open = stuck.map_or(0, |last| run.simulated_ns.saturating_sub(last));
+                stalled += u32::from(pause.max(open) > silence);
+                all += 1;
+            }
+        }
+        f64::from(stalled) / f64::from(all.max(1))
+    }
 }
 
 /// Parses a CSV row into the setting, the message noun and the step.
@@ -152,7 +219,7 @@ fn parse_row(line: &str) -> Option<(String, &str, Point)> {
 }
 
 /// Returns the delays of each run that has any.
-fn delays(report: &Report) -> Vec<Delays> {
+fn delays(report: &Report) -> Vec<(&Run, Delays)> {
     let mut by_seed: BTreeMap<u64, Vec<(&str, &RunCurve)>> = BTreeMap::new();
     for (name, curves) in &report.curves {
         for curve in curves {
@@ -163,7 +230,7 @@ fn delays(report: &Report) -> Vec<Delays> {
     report
         .runs
         .iter()
-        .filter_map(|run| run.delays.clone().or_else(|| of_curves(run.seed)))
+        .filter_map(|run| Some((run, run.delays.clone().or_else(|| of_curves(run.seed))?)))
         .collect()
 }
 
@@ -186,7 +253,7 @@ fn points(runs: &[Delays]) -> Vec<Point> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::{Run, RunWithCurves, ScenarioInfo};
+    use crate::report::{RunWithCurves, ScenarioInfo};
 
     /// Returns a run in which an update for 4 other nodes reaches them at these times.
     fn report(times: &[Nanos]) -> Report {
@@ -194,8 +261,18 @@ mod tests {
         let (occurrence, subject) = ("update-1".to_owned(), "a".to_owned());
         let curve = RunCurve { occurrence, subject, at_ns: 0, seed: 0, members: 5, points };
         let curves = vec![("dissemination".to_owned(), curve)];
-        let runs = vec![RunWithCurves { run: Run::default(), curves }];
+        let runs =
+            vec![RunWithCurves { run: Run { simulated_ns: 1000, ..Run::default() }, curves }];
         Report::pool(ScenarioInfo::default(), runs, &[])
+    }
+
+    #[test]
+    fn only_a_pause_shows_that_gossip_died_out() {
+        let stalled = |times: &[Nanos]| report(times).stalled("update", 300);
+        assert_eq!(stalled(&[200, 400, 600, 800]), 0.0, "slow gossip");
+        assert_eq!(stalled(&[10, 20, 30, 400]), 1.0, "a late node");
+        assert_eq!(stalled(&[10, 20, 30]), 1.0, "a node that still waits");
+        assert_eq!(stalled(&[300, 600, 900]), 0.0, "the run ended during gossip");
     }
 
     #[test]

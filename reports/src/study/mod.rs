@@ -96,7 +96,8 @@ impl Study {
         Stages::new(self.labeled_reports())
     }
 
-    fn labeled_reports(&self) -> Vec<(String, &Report)> {
+    /// Returns the label and the report of each point.
+    pub fn labeled_reports(&self) -> Vec<(String, &Report)> {
         let summary = StudySummary::new(self);
         let label = |i| if self.keys.is_empty() { self.title.clone() } else { summary.settings(i) };
         self.points.iter().enumerate().map(|(i, point)| (label(i), &point.report)).collect()

@@ -28,11 +28,6 @@ use crate::{
 const MAX_POINTS: usize = 100;
 /// The minimum number of seeds if `--seeds` is not given. Fewer give no useful bands.
 const DEFAULT_SEEDS: u32 = 10;
-/// The columns of the dissemination table that need an explanation.
-const NOTES: [(&str, &str); 2] = [
-    (">100%", "\n100% is the median across updates. The other times pool all updates.\n"),
-    (">push/pull", "push/pull is the percentage of updates that waited for a push/pull sync.\n"),
-];
 
 /// Plot how fast an update spreads, with one curve per setting
 #[derive(clap::Args, Debug)]
@@ -109,7 +104,7 @@ struct Drawing {
 
 impl From<Curves> for Drawing {
     fn from(curves: Curves) -> Self {
-        Self { plot: curves.plot(), summary: Some(curves.table(&[])), csv: Some(curves.csv()) }
+        Self { plot: curves.plot(), summary: Some(curves.pooled_table()), csv: Some(curves.csv()) }
     }
 }
 
@@ -169,10 +164,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         || format!("{}\n", plot.title),
         |table| table.text(screen.width, screen.color),
     );
-    for (column, note) in NOTES {
-        if summary.as_ref().is_some_and(|table| table.head.iter().any(|head| head == column)) {
-            text += note;
-        }
+    if summary.is_some_and(|table| table.head.iter().any(|head| head == ">push/pull")) {
+        text += "\npush/pull is the percentage of updates that waited for a push/pull sync.\n";
     }
     let image = if is_png { plots::png(&plot, PNG_SCALE) } else { plot.svg.into_bytes() };
     write_atomically(out, &image)?;

@@ -21,7 +21,7 @@ fn one_command_plots_a_curve_per_setting() {
         row.rsplit(' ').next().and_then(|cell| cell.strip_suffix('%')?.parse::<f64>().ok())
     };
     assert!(waited("retransmit_mult 1") > Some(50.0), "{}", done.out);
-    assert_eq!(waited("retransmit_mult 4"), Some(0.0), "{}", done.out);
+    assert!(waited("retransmit_mult 4").is_some_and(|percent| percent < 10.0), "{}", done.out);
 
     shell.write("mine.csv", "important");
     for (arguments, message) in

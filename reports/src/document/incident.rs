@@ -37,6 +37,8 @@ type Period = (Nanos, Option<Nanos>);
 pub struct Incident {
     /// The seed of the run.
     pub seed: u64,
+    /// The label of the problem or outage that selected the run.
+    worst: &'static str,
     runs: usize,
     lanes: Vec<Lane>,
     omitted_faults: usize,
@@ -61,7 +63,8 @@ impl Incident {
     /// no run has either.
     pub fn new(report: &Report, plan_facts: &PlanFacts) -> Option<Self> {
         let problems = report.problems();
-        let seed = problems.first().map(|worst| worst.seed).or_else(|| worst_outage(report))?;
+        let worst = problems.first().map(|worst| (worst.seed, worst.label()));
+        let (seed, worst) = worst.or_else(|| worst_outage(report))?;
         let run = report.runs.iter().find(|run| run.seed == seed)?;
         let mut lanes = faults(run, plan_facts);
         let omitted_faults = lanes.len().saturating_sub(MAX_FAULTS);
@@ -98,7 +101,14 @@ impl Incident {
         }
         let unit = if unit == "min" { "m" } else { unit };
         let ticks = axis.ticks.iter().map(|(at, label)| (place(*at), format!("{label}{unit}")));
-        Some(Self { seed, runs: report.runs.len(), ticks: ticks.collect(), lanes, omitted_faults })
+        Some(Self {
+            seed,
+            worst,
+            runs: report.runs.len(),
+            ticks: ticks.collect(),
+            lanes,
+            omitted_faults,
+        })
     }
 }
 
@@ -112,13 +122,13 @@ fn up_to(length: Nanos, has_several: bool) -> String {
     if has_several { format!("up to {}", time(length)) } else { time(length) }
 }
 
-/// Returns the seed with the longest outage of the worst kind that occurred.
-fn worst_outage(report: &Report) -> Option<u64> {
+/// Returns the seed and the label of the longest outage of the worst kind that occurred.
+fn worst_outage(report: &Report) -> Option<(u64, &'static str)> {
     OUTAGES.iter().find_map(|metric| {
         let samples = report.view(metric).samples().into_iter();
         let (length, Reverse(seed)) =
             samples.map(|s| (s.value.unwrap_or(Nanos::MAX), Reverse(s.seed))).max()?;
-        (length > 0).then_some(seed)
+        (length > 0).then_some((seed, metric.wording().label))
     })
 }
 

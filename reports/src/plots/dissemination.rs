@@ -102,7 +102,7 @@ fn grid(curves: &[Curve]) -> Option<(Vec<(&Curve, Stroke)>, Legend)> {
     });
     let by_color = colors.iter().zip(COLORS).map(|(label, c)| legend_entry(stroke(c, None), label));
     let by_dash = styles.iter().zip(dashes).map(|(label, d)| legend_entry(stroke(INK, *d), label));
-    Some((styled.collect::<Option<_>>()?, by_color.chain(by_dash).collect()))
+    Some((styled.collect::<Option<_>>()?, by_dash.chain(by_color).collect()))
 }
 
 /// Returns the time by which the bulk of the nodes has been reached. Gossip spreads exponentially,
@@ -218,7 +218,7 @@ mod tests {
         let styles: Vec<_> = styled.iter().map(|(_, s)| (s.color.0, s.dash.is_some())).collect();
         let [blue, red] = [BLUE.0, VERMILION.0];
         assert_eq!(styles, [(blue, true), (blue, false), (red, true), (red, false)]);
-        assert!(legend.iter().map(|entry| &entry.1).eq(["a 1", "a 2", "b 1", "b 2"]));
+        assert!(legend.iter().map(|entry| &entry.1).eq(["b 1", "b 2", "a 1", "a 2"]));
         assert!(grid(&curves[..3]).is_none());
     }
 }

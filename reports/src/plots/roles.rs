@@ -96,6 +96,7 @@ impl<'a> Roles<'a> {
         });
         let caption = "The shading marks the time in which at least one client could not write, \
                        even if there was a leader.";
-        Plot::new("roles".to_owned(), title, caption, sheet)
+        let is_diagnostic = self.servers.iter().all(|(roles, _)| roles.points.len() <= 1);
+        Plot { is_diagnostic, ..Plot::new("roles".to_owned(), title, caption, sheet) }
     }
 }

@@ -2,8 +2,6 @@
 
 use wavetank_protocol::Nanos;
 
-pub(crate) use crate::stats::quantile;
-
 /// The value of a curve at a time; 0 before its first point.
 pub(super) fn at(points: &[(Nanos, f64)], time: f64) -> f64 {
     let next = points.partition_point(|p| p.0 as f64 <= time);
@@ -70,6 +68,7 @@ pub(super) fn bins(points: &[(Nanos, f64)], end: f64, count: usize) -> Vec<Bin> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::stats::quantile;
 
     #[test]
     fn a_step_keeps_its_value_until_the_next_point() {

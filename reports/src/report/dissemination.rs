@@ -5,11 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use wavetank_protocol::Nanos;
-use wavetank_sim_core::{
-    expectation::Deadline,
-    metrics::{self, Metric},
-    plan::Plan,
-};
+use wavetank_sim_core::{expectation::Deadline, plan::Plan};
 
 use super::{GroupedSamples, Report, Run, RunCurve};
 use crate::{
@@ -23,16 +19,16 @@ pub const CSV_FILE: &str = "dissemination.csv";
 /// The first line of the CSV file.
 pub const CSV_HEADER: &str = "setting,message,time_ns,reached,reached_p10,reached_p90";
 
-/// The curve name, the noun and the time to reach all nodes of each kind of message. The first kind
-/// that a run has is plotted.
-const MESSAGES: [(&str, &str, &Metric); 7] = [
-    ("silence", "silence", &metrics::SILENCES_T100),
-    ("ring", "ring change", &metrics::RING_T100),
-    ("endpoint", "container", &metrics::ENDPOINTS_T100),
-    ("broadcast", "broadcast", &metrics::BROADCAST_T100),
-    ("dissemination", "update", &metrics::DISSEMINATION_T100),
-    ("event", "user event", &metrics::EVENT_T100),
-    ("query", "query", &metrics::QUERY_T100),
+/// The curve name, the noun and the metric prefix of each kind of message. The first kind that a run
+/// has is plotted.
+const MESSAGES: [(&str, &str, &str); 7] = [
+    ("silence", "silence", "silences"),
+    ("ring", "ring change", "ring"),
+    ("endpoint", "container", "endpoints"),
+    ("broadcast", "broadcast", "broadcast"),
+    ("dissemination", "update", "dissemination"),
+    ("event", "user event", "event"),
+    ("query", "query", "query"),
 ];
 /// The significant bits of a delay that are kept, which gives an error of at most 3%.
 const DELAY_BITS: u32 = 6;
@@ -130,35 +126,38 @@ impl Curves {
         (!curves.is_empty()).then(|| Self { message: message.to_owned(), curves })
     }
 
-    /// Returns a table of the times by which fractions of all deliveries have happened. If `sources`
-    /// has the plan and the report of each curve, the table also shows how the messages completed.
-    pub fn table(&self, sources: &[(String, &Plan, &Report)]) -> Table {
-        let kind = MESSAGES.into_iter().find(|kind| kind.1 == self.message);
-        let all = kind.map(|kind| kind.2).filter(|_| !sources.is_empty());
-        // Queries are never synced, and the other messages have further ways to catch up.
-        let has_syncs = all.is_some() && ["update", "user event"].contains(&&*self.message);
-        let or_never = |ns: Option<Nanos>| Cell::from(ns.map_or_else(|| "never".to_owned(), time));
+    /// Returns a table of the times by which fractions of all deliveries have happened.
+    pub fn pooled_table(&self) -> Table {
         let row = |curve: &Curve| {
-            let mut row = vec![Cell::from(curve.label.as_str())];
-            row.extend([0.5, 0.9, 0.99].map(|fraction| {
+            let times = [0.5, 0.9, 0.99, 0.999].map(|fraction| {
                 or_never(curve.points.iter().find(|p| p.reached >= fraction).map(|p| p.time_ns))
-            }));
-            if let Some((all, (_, plan, report))) =
-                all.zip(sources.iter().find(|s| s.0 == curve.label))
-            {
-                row.push(or_never(report.view(all).median()));
-                let due = |c| Deadline::gossip(c, c.retransmit_mult, plan.cluster.slots()).due;
-                let silence = plan.cluster.configs.iter().map(due).max().unwrap_or(0);
-                let waited = 100.0 * report.stalled(&self.message, silence);
-                let digits =
-                    usize::from(waited > 0.0 && waited < 1.0 || waited > 99.0 && waited < 100.0);
-                row.extend(has_syncs.then(|| format!("{waited:.digits$}%").into()));
-            }
-            row
+            });
+            [curve.label.as_str().into()].into_iter().chain(times).collect()
         };
-        let head = ["Time to reach", ">50%", ">90%", ">99%", ">100%", ">push/pull"];
-        let columns = 4 + usize::from(all.is_some()) + usize::from(has_syncs);
-        Table::new(&head[..columns], self.curves.iter().map(row))
+        let head = ["Deliveries completed", ">50%", ">90%", ">99%", ">99.9%"];
+        Table::new(&head, self.curves.iter().map(row))
+    }
+
+    /// Returns a table of the median times in which a message reaches fractions of the nodes.
+    /// `sources` has the label, the plan and the report of each setting.
+    pub fn table(&self, sources: &[(String, &Plan, &Report)]) -> Table {
+        let prefix = MESSAGES.iter().find(|kind| kind.1 == self.message).unwrap_or(&MESSAGES[0]).2;
+        // Queries are never synced, and the other messages have further ways to catch up.
+        let has_syncs = ["dissemination", "event"].contains(&prefix);
+        let row = |(label, plan, report): &(String, &Plan, &Report)| {
+            let views = [50, 90, 100].map(|percent| report.metric(&format!("{prefix}.t{percent}")));
+            let due = |c| Deadline::gossip(c, c.retransmit_mult, plan.cluster.slots()).due;
+            let silence = plan.cluster.configs.iter().map(due).max().unwrap_or(0);
+            let waited = 100.0 * report.stalled(&self.message, silence);
+            let digits =
+                usize::from(waited > 0.0 && waited < 1.0 || waited > 99.0 && waited < 100.0);
+            let mut row = vec![Cell::from(label.as_str())];
+            row.extend(views.iter().map(|view| or_never(view.median())));
+            row.extend(has_syncs.then(|| format!("{waited:.digits$}%").into()));
+            (views[0].count() > 0).then_some(row)
+        };
+        let head = ["Median time to reach", ">50%", ">90%", ">100%", ">push/pull"];
+        Table::new(&head[..4 + usize::from(has_syncs)], sources.iter().filter_map(row))
     }
 
     /// Parses the output of [`Self::csv`].
@@ -202,6 +201,10 @@ impl Report {
         }
         f64::from(stalled) / f64::from(all.max(1))
     }
+}
+
+fn or_never(ns: Option<Nanos>) -> Cell {
+    ns.map_or_else(|| "never".to_owned(), time).into()
 }
 
 /// Parses a CSV row into the setting, the message noun and the step.

@@ -13,6 +13,7 @@ use wavetank_protocol::{
 use wavetank_reports::{
     Report,
     answers::headline,
+    document::Incident,
     replay::{Change, LockHistory, RaftHistory, Replay, ReplayedEntry, ServerHistory, Varints},
 };
 use wavetank_sim_core::{
@@ -52,10 +53,11 @@ impl Scenario {
     }
 }
 
-/// Reruns and records the seed with the worst value of the report's headline metric. Returns `None`
-/// if the run is too large or its digest differs from the report's.
+/// Reruns and records the run of the report's incident, or else of its headline. Returns `None` if
+/// the run is too large or its digest differs from the report's.
 pub fn replay_of_worst_run(report: &Report, scenario: &str) -> Option<Replay> {
-    let worst = headline::choose(report).basis.worst?;
+    let incident = Incident::worst(report).map(|(seed, _)| seed);
+    let worst = incident.or_else(|| headline::choose(report).basis.worst)?;
     let run = report.runs.iter().find(|run| run.seed == worst)?;
     let scenario = Scenario::raw("scenario", scenario);
     let members = scenario.check().ok()?.plan.cluster.slots();

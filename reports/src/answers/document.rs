@@ -101,13 +101,18 @@ impl Report {
 
     /// Renders the HTML report with the given plots and an optional replay. The page embeds the
     /// report as JSON, without the curves and view histories that the plots already show.
-    pub fn html(&self, plots: &[Plot], _plan_facts: &PlanFacts, replay: Option<&Replay>) -> String {
+    pub fn html(&self, plots: &[Plot], plan_facts: &PlanFacts, replay: Option<&Replay>) -> String {
         let mut report = self.clone();
         report.curves = OrderedMap::default();
         report.runs.iter_mut().for_each(|run| run.status_timelines.clear());
         let json = serde_json::to_string(&report).expect("a report is plain data");
         let headline = headline::choose(self);
-        html::render(&self.document(None), plots, &json, Some((&headline, replay)))
+        html::render(
+            &self.document(None),
+            plots,
+            &json,
+            Some((&headline, self, plan_facts, replay)),
+        )
     }
 }
 

@@ -7,13 +7,15 @@ use serde::Serialize;
 use wavetank_protocol::Nanos;
 use wavetank_sim_core::{
     metrics::{self, Metric},
-    outcome::PerformedEntry,
+    outcome::{PerformedEntry, Unit},
 };
 
 use crate::{
+    answers::Value,
     plots::{FaultLength, PlanFacts, ticks::Axis},
     report::{Report, Run},
-    units::{capitalized, plural, time},
+    scorecard::metric_label,
+    units::{capitalized, human, plural, time},
 };
 
 /// The times for which clients are harmed, even if no health check fails. The worst comes first.
@@ -35,10 +37,9 @@ type Period = (Nanos, Option<Nanos>);
 /// The picture of one run. Positions are percentages of the time axis.
 #[derive(Debug, Serialize)]
 pub struct Incident {
-    /// The seed of the run.
-    pub seed: u64,
+    seed: u64,
     /// The label of the problem or outage that selected the run.
-    worst: &'static str,
+    worst: String,
     runs: usize,
     lanes: Vec<Lane>,
     omitted_faults: usize,
@@ -59,27 +60,36 @@ struct Lane {
 }
 
 impl Incident {
-    /// Describes the run with the worst problem, or else with the longest outage. Returns `None` if
-    /// no run has either.
-    pub fn new(report: &Report, plan_facts: &PlanFacts) -> Option<Self> {
-        let problems = report.problems();
-        let worst = problems.first().map(|worst| (worst.seed, worst.label()));
-        let (seed, worst) = worst.or_else(|| worst_outage(report))?;
+    /// Returns the seed with the worst problem, or else with the longest outage, and its metric.
+    pub fn worst(report: &Report) -> Option<(u64, &'static Metric)> {
+        let outage = |&metric: &&'static Metric| {
+            let samples = report.view(metric).samples().into_iter();
+            let (length, Reverse(seed)) =
+                samples.map(|s| (s.value.unwrap_or(Nanos::MAX), Reverse(s.seed))).max()?;
+            (length > 0).then_some((seed, metric))
+        };
+        let problem = report.problems().first().map(|worst| (worst.seed, worst.metric));
+        problem.or_else(|| OUTAGES.iter().find_map(outage))
+    }
+
+    /// Describes the [worst](Self::worst) run. Returns `None` if no run has a problem or an outage.
+    pub(super) fn new(report: &Report, plan_facts: &PlanFacts) -> Option<Self> {
+        let (seed, worst) = Self::worst(report)?;
         let run = report.runs.iter().find(|run| run.seed == seed)?;
         let mut lanes = faults(run, plan_facts);
         let omitted_faults = lanes.len().saturating_sub(MAX_FAULTS);
         lanes.truncate(MAX_FAULTS);
-        for kind in &problems {
+        for kind in &report.problems() {
             let Some(count) = run.count(kind.metric).filter(|count| *count > 0) else { continue };
             let cases = kind.cases.iter().filter(|case| case.seed == seed);
-            let longest = cases.clone().filter_map(|c| Some((c.duration?, c.until.is_none())));
+            let longest = cases.clone().filter_map(|c| Some((c.until.is_none(), c.duration?)));
             let note = match longest.max() {
                 None => plural(count, "time"),
-                Some((length, true)) => format!("over {} (run ended)", time(length)),
-                Some((length, false)) => up_to(length, count > 1),
+                Some((true, length)) => Value::Over(length).text(true),
+                Some((false, length)) => up_to(length, count > 1),
             };
             let periods = cases.map(|c| (c.from, c.duration.map_or(Some(c.from), |_| c.until)));
-            lanes.push(Lane::new("problem", kind.label(), note, periods.collect()));
+            lanes.push(Lane::new("problem", &metric_label(kind.metric), note, periods.collect()));
         }
         lanes.extend(OUTAGES.iter().filter_map(|metric| samples("outage", run, metric)));
         lanes.extend(REACTIONS.iter().filter_map(|metric| samples("reaction", run, metric)));
@@ -103,7 +113,7 @@ impl Incident {
         let ticks = axis.ticks.iter().map(|(at, label)| (place(*at), format!("{label}{unit}")));
         Some(Self {
             seed,
-            worst,
+            worst: metric_label(worst),
             runs: report.runs.len(),
             ticks: ticks.collect(),
             lanes,
@@ -119,30 +129,25 @@ impl Lane {
 }
 
 fn up_to(length: Nanos, has_several: bool) -> String {
-    if has_several { format!("up to {}", time(length)) } else { time(length) }
-}
-
-/// Returns the seed and the label of the longest outage of the worst kind that occurred.
-fn worst_outage(report: &Report) -> Option<(u64, &'static str)> {
-    OUTAGES.iter().find_map(|metric| {
-        let samples = report.view(metric).samples().into_iter();
-        let (length, Reverse(seed)) =
-            samples.map(|s| (s.value.unwrap_or(Nanos::MAX), Reverse(s.seed))).max()?;
-        (length > 0).then_some((seed, metric.wording().label))
-    })
+    let length = human(length as f64, Unit::Nanoseconds);
+    if has_several { format!("up to {length}") } else { length }
 }
 
 /// Returns a lane with a run's samples of a trend, or `None` if they have no start or no length.
-fn samples(kind: &'static str, run: &Run, metric: &Metric) -> Option<Lane> {
+fn samples(kind: &'static str, run: &Run, metric: &'static Metric) -> Option<Lane> {
     let lengths = run.metrics.get(metric.name)?.samples();
     let starts = run.origins.get(metric.name)?.iter().map(|origin| origin.time_ns);
     let all: Vec<_> = starts.zip(lengths).filter(|(_, length)| *length != Some(0)).collect();
-    let note = match all.iter().map(|(_, length)| length.unwrap_or(Nanos::MAX)).max()? {
-        Nanos::MAX => "did not end".to_owned(),
-        longest => up_to(longest, all.len() > 1),
+    let rank = |&(from, length): &(Nanos, Option<Nanos>)| {
+        (length.is_none(), length.unwrap_or(run.simulated_ns.saturating_sub(from)))
+    };
+    let note = match all.iter().map(rank).max()? {
+        (true, elapsed) if kind == "outage" => Value::Over(elapsed).text(true),
+        (true, _) => "did not end".to_owned(),
+        (false, longest) => up_to(longest, all.len() > 1),
     };
     let periods = all.iter().map(|&(from, length)| (from, length.map(|l| from.saturating_add(l))));
-    Some(Lane::new(kind, metric.wording().label, note, periods.collect()))
+    Some(Lane::new(kind, &metric_label(metric), note, periods.collect()))
 }
 
 /// Returns a lane for each timeline event that is a fault or changes the cluster.
@@ -245,7 +250,7 @@ mod tests {
         let expected = [
             ("Crash: 2 nodes", "at 10s", [10.0, 50.0]),
             ("Restart: 2 nodes", "at 60s", [60.0, 0.0]),
-            ("Write outage", "70s", [20.0, 70.0]),
+            ("Write outage", "70.0s", [20.0, 70.0]),
         ];
         assert_eq!((found.seed, &lanes[..]), (1, &expected[..]));
         let one_stays_down = incident([5, 70], &["a"]).expect("there is an outage");

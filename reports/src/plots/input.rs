@@ -214,7 +214,7 @@ pub struct Inputs<'a> {
 impl<'a> Inputs<'a> {
     /// Collects the plot data from a report.
     pub fn new(report: &'a Report, plan_facts: PlanFacts) -> Self {
-        let seed = IncidentPicture::new(report, &plan_facts).map(|incident| incident.seed);
+        let seed = IncidentPicture::worst(report).map(|(seed, _)| seed);
         // Nodes that learn of a restart by joining leave nothing to plot.
         let takes_time = |all: &Curves| all.curves.iter().any(|curve| curve.points.len() > 1);
         let mut inputs = Self {

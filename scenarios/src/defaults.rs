@@ -1,9 +1,12 @@
 //! Generated scenarios for commands that are run without a scenario file.
 
 use wavetank_applications::Config;
-use wavetank_protocol::formulas::push_pull_scale;
+use wavetank_protocol::{Nanos, formulas::push_pull_scale, time::MILLISECOND};
 
-use crate::presets;
+use crate::{
+    presets::{self, Preset},
+    write_duration,
+};
 
 /// Total length of the quiet period across all runs, in node-minutes. This is enough for a useful
 /// upper bound on the false-positive rate.
@@ -14,21 +17,36 @@ const QUIET_NODE_MINUTES: u64 = 6_400;
 ///
 /// The quiet period shrinks from ten minutes to one as the cluster grows.
 pub fn default_text(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
+    default_text_within(preset, nodes, [loss, latency], Nanos::MAX)
+}
+
+/// Like [`default_text`], but compresses the timeline if it would last longer than `limit`.
+pub fn default_text_within(
+    preset: &str,
+    nodes: u32,
+    [loss, latency]: [Option<&str>; 2],
+    limit: Nanos,
+) -> String {
     const SEEDS: u64 = 10;
-    let quiet = (QUIET_NODE_MINUTES / SEEDS / u64::from(nodes.max(1))).clamp(1, 10);
+    let quiet = 60 * (QUIET_NODE_MINUTES / SEEDS / u64::from(nodes.max(1))).clamp(1, 10);
     // With the slowest profile, all nodes mark the crashed node dead within 2m30s.
-    let (change, end) = (quiet + 4, quiet + 5);
+    let (change, end) = (quiet + 240, quiet + 300);
+    let millis = (limit / MILLISECOND).min(1000 * end);
+    let time =
+        |seconds: u64| write_duration(seconds * millis / end * MILLISECOND).replace("m0s", "m");
+    let window = |start: u64| format!("{{from: {}, to: {}}}", time(start), time(start + 5));
     let (sections, meta) = sections(preset, nodes, loss, latency);
-    let workload = workload(preset, quiet);
+    let workload = workload(preset, [10, quiet, quiet - 50].map(time));
+    let (crash, change, end) = (window(quiet), window(change), time(end));
     format!(
         "version: 1
 name: default
 description: A quiet period, then a crash, then a metadata update
 seeds: {SEEDS}
-duration: {end}m
+duration: {end}
 {sections}timeline:
-{workload}  - {{at: {{from: {quiet}m, to: {quiet}m5s}}, id: crash, crash: {{nodes: {{pick: 1, as: victim}}}}}}
-  - {{at: {{from: {change}m, to: {change}m5s}}, id: change, update: {{nodes: {{pick: 1}}, meta_bytes: {meta}}}}}
+{workload}  - {{at: {crash}, id: crash, crash: {{nodes: {{pick: 1, as: victim}}}}}}
+  - {{at: {change}, id: change, update: {{nodes: {{pick: 1}}, meta_bytes: {meta}}}}}
 "
     )
 }
@@ -39,21 +57,21 @@ pub fn idle_text(preset: &str, nodes: u32, loss: Option<&str>, latency: Option<&
     format!("version: 1\nname: default\ndescription: An idle cluster\nduration: 1h\n{sections}")
 }
 
-/// Returns timeline lines for the product's typical workload during the first `quiet` minutes.
-fn workload(preset: &str, quiet: u64) -> String {
-    match preset {
+/// Returns timeline lines for the product's typical workload from `start` to `end`. Alerts begin to
+/// fire over the time `alerts`.
+fn workload(preset: &str, [start, end, alerts]: [String; 3]) -> String {
+    match presets::get(preset).map_or("", Preset::family) {
         "alertmanager" => format!(
-            "  - {{at: 10s, every: {{mean: 2s}}, until: {quiet}m, silence: {{nodes: {{pick: 1, repick: true}}}}}}
-  - {{at: 10s, alert: {{groups: 100, over: {}s}}}}
-",
-            60 * quiet - 50
+            "  - {{at: {start}, every: {{mean: 2s}}, until: {end}, silence: {{nodes: {{pick: 1, repick: true}}}}}}
+  - {{at: {start}, alert: {{groups: 100, over: {alerts}}}}}
+"
         ),
         "dskit" => format!(
-            "  - {{at: 10s, every: {{mean: 10s}}, until: {quiet}m, ring-change: {{nodes: {{pick: 1, repick: true}}}}}}
+            "  - {{at: {start}, every: {{mean: 10s}}, until: {end}, ring-change: {{nodes: {{pick: 1, repick: true}}}}}}
 "
         ),
         "docker-networkdb" => format!(
-            "  - {{at: 10s, every: {{mean: 2s}}, until: {quiet}m, start-container: {{nodes: {{pick: 1, repick: true}}}}, for: 1m}}
+            "  - {{at: {start}, every: {{mean: 2s}}, until: {end}, start-container: {{nodes: {{pick: 1, repick: true}}}}, for: 1m}}
 "
         ),
         _ => String::new(),
@@ -91,7 +109,7 @@ impl Workload<'_> {
         let gap = (15 * self.config.gossip_interval / 1_000_000).max(3000);
         let when = format!("at: {{from: {}ms, to: {gap}ms}}, every: {gap}ms, times: 8", gap / 2);
         let who = "nodes: {pick: 1, repick: true}";
-        let own = match self.preset {
+        let own = match presets::get(self.preset).map_or("", Preset::family) {
             "alertmanager" => {
                 format!(
                     "  - {{{when}, silence: {{{who}}}}}\n  - {{at: 1s, alert: {{groups: 20, over: 20s}}}}\n"

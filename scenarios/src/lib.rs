@@ -41,7 +41,7 @@ pub mod yaml;
 use wavetank_sim_core::{plan::Plan, threshold::Threshold};
 
 pub use config_keys::{CONFIG_KEYS, ConfigKey, ConfigValue, Layer};
-pub use defaults::{Workload, default_text, idle_text};
+pub use defaults::{Workload, default_text, default_text_within, idle_text};
 pub use files::files_in;
 pub use go_names::canonical_key;
 pub use lower::{

@@ -8,8 +8,10 @@ use wavetank_protocol::{
     Encryption, Nanos, config as memberlist,
     member::PORT,
     serf,
-    time::{HOUR, MILLISECOND, SECOND},
+    time::{HOUR, MILLISECOND, MINUTE, SECOND},
 };
+
+use crate::Layer;
 
 /// A named set of settings.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +33,12 @@ impl Preset {
     /// Returns whether nodes run the `serf` agent, which logs more than the library does.
     pub fn is_serf_agent(&self) -> bool {
         self.name.starts_with("serf-")
+    }
+
+    /// Returns the name of the preset whose workload and configuration format this one shares:
+    /// `dskit` for Mimir, Loki and Tempo, and otherwise its own.
+    pub fn family(&self) -> &'static str {
+        if Layer::Ring.is_in(&self.config) { "dskit" } else { self.name }
     }
 
     /// Returns a typical cluster size for the product, used when the user gives none.
@@ -96,6 +104,19 @@ const NOMAD_SERF: serf::Config = serf::Config {
     snapshot: true,
     ..serf::Config::library()
 };
+
+/// dskit's changes to memberlist's LAN profile.
+const DSKIT: memberlist::Config = memberlist::Config {
+    tcp_timeout: 2 * SECOND,
+    probe_interval: 5 * SECOND,
+    probe_timeout: 2 * SECOND,
+    disable_tcp_pings: true,
+    udp_buffer_size: 10 << 20,
+    ..memberlist::Config::lan()
+};
+
+const MIMIR_RING: app::Config = app::Config { tokens: 128, ..app::Config::ring() };
+const LOKI_RING: app::Config = app::Config { heartbeat_period: 5 * SECOND, ..MIMIR_RING };
 
 /// Adds Serf as an embedded library. The `dead_config` quirk affects only the Serf agent, so it is
 /// off.
@@ -203,18 +224,43 @@ pub const PRESETS: &[Preset] = &[
     },
     Preset {
         name: "dskit",
-        description: "Mimir, Loki and Tempo (dskit): 5s probe interval, no TCP fallback pings, \
-            and packets of up to 10 MiB, which dskit sends over TCP. Ring instances \
-            have 512 tokens and a 15s heartbeat.",
+        description: "dskit's memberlist: 5s probe interval, no TCP fallback pings, and packets \
+            of up to 10 MiB, which dskit sends over TCP. Ring instances have 512 \
+            tokens, as in Grafana's deployments, and a 15s heartbeat.",
+        config: Config::memberlist(DSKIT).with_app(app::Config::ring()),
+        ..MEMBERLIST
+    },
+    Preset {
+        name: "mimir",
+        description: "Mimir without its Helm chart: dskit's settings, with 128 tokens and a 15s \
+            heartbeat.",
+        config: Config::memberlist(DSKIT).with_app(MIMIR_RING),
+        ..MEMBERLIST
+    },
+    Preset {
+        name: "loki",
+        description: "Loki without a `common.ring` block: dskit's settings, with 128 tokens and a \
+            5s heartbeat.",
+        config: Config::memberlist(DSKIT).with_app(LOKI_RING),
+        ..MEMBERLIST
+    },
+    Preset {
+        name: "tempo",
+        description: "Tempo: dskit's settings, but with a 1s gossip interval, 2 gossip targets, \
+            retransmit_mult 2 and no compression. The ring has 128 tokens, a 5s \
+            heartbeat, a 5m heartbeat timeout and no replication.",
         config: Config::memberlist(memberlist::Config {
-            tcp_timeout: 2 * SECOND,
-            probe_interval: 5 * SECOND,
-            probe_timeout: 2 * SECOND,
-            disable_tcp_pings: true,
-            udp_buffer_size: 10 << 20,
-            ..memberlist::Config::lan()
+            gossip_interval: SECOND,
+            gossip_nodes: 2,
+            retransmit_mult: 2,
+            enable_compression: false,
+            ..DSKIT
         })
-        .with_app(app::Config::ring()),
+        .with_app(app::Config {
+            heartbeat_timeout: 5 * MINUTE,
+            replication_factor: 1,
+            ..LOKI_RING
+        }),
         ..MEMBERLIST
     },
     Preset {
@@ -244,9 +290,20 @@ pub const PRESETS: &[Preset] = &[
     },
 ];
 
-/// Returns the preset with this name, if any.
+/// Returns every accepted name with its preset. A product's name alone, such as `consul`, stands
+/// for its first preset.
+pub fn names() -> impl Iterator<Item = (&'static str, &'static Preset)> + Clone {
+    let products = PRESETS.iter().filter_map(|preset| {
+        let (product, _) = preset.name.split_once('-')?;
+        let first = PRESETS.iter().find(|other| other.name.starts_with(product))?;
+        (first.name == preset.name).then_some((product, preset))
+    });
+    PRESETS.iter().map(|preset| (preset.name, preset)).chain(products)
+}
+
+/// Returns the preset with one of the accepted [`names`], if any.
 pub fn get(name: &str) -> Option<&'static Preset> {
-    PRESETS.iter().find(|p| p.name == name)
+    names().find_map(|(known, preset)| (known == name).then_some(preset))
 }
 
 #[cfg(test)]

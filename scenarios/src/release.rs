@@ -64,14 +64,16 @@ impl Software {
         self.known().0
     }
 
-    /// Returns the software that `release` refers to, and the rest of its text. Several products
-    /// share the preset `dskit`, so the text may start with a name.
+    /// Returns the software that `release` refers to, and the rest of its text. Products built
+    /// on dskit can share a cluster, so the text may start with a name.
     fn of<'a>(preset: &str, text: &'a str) -> Option<(Self, &'a str)> {
         let all: &[Self] = match preset.split('-').next()? {
             "memberlist" => &[Self::Memberlist],
             "serf" => &[Self::Serf],
             "alertmanager" => &[Self::Alertmanager],
-            "dskit" => &[Self::Mimir, Self::Loki, Self::Tempo],
+            "dskit" | "mimir" => &[Self::Mimir, Self::Loki, Self::Tempo],
+            "loki" => &[Self::Loki, Self::Mimir, Self::Tempo],
+            "tempo" => &[Self::Tempo, Self::Mimir, Self::Loki],
             "docker" => &[Self::Docker],
             _ => return None,
         };

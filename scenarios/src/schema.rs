@@ -21,7 +21,7 @@ use crate::{
         selector::SELECTOR,
         timeline::{ENTRY, POISSON, RANGE},
     },
-    presets::PRESETS,
+    presets,
 };
 
 /// Returns the JSON Schema for scenario files, pretty-printed.
@@ -139,9 +139,8 @@ fn definitions() -> Value {
         let name = json!({"type": "string", "description": "A node name, or `all`."});
         json!({"anyOf": [name, list(of("fixed")), long]})
     };
-    let presets = |what: fn(&crate::presets::Preset) -> &str| -> Vec<&str> {
-        PRESETS.iter().map(what).collect()
-    };
+    let (presets, descriptions): (Vec<_>, Vec<_>) =
+        presets::names().map(|(name, preset)| (name, preset.description)).unzip();
     let texts = json!({"type": "object", "additionalProperties": of("scalar")});
     let number = json!({"type": "integer", "minimum": 0, "maximum": 63});
     let property = json!({"enum": Property::NAMED.map(|(name, _)| name)});
@@ -197,8 +196,8 @@ fn definitions() -> Value {
         "tags": texts,
         "version": {"const": 1},
         "preset": {
-            "enum": presets(|preset| preset.name),
-            "enumDescriptions": presets(|preset| preset.description),
+            "enum": presets,
+            "enumDescriptions": descriptions,
         },
         "address-bytes": {"enum": [16, 4]},
         "label": {"type": ["string", "null"], "maxLength": 255},

@@ -18,7 +18,7 @@ use crate::{
     config_keys::Layer,
     go_names::{canonical_key, setting_names},
     keys::{DURATION, FIXED_SELECTOR, Key, Keys, ValueType, keys},
-    presets::PRESETS,
+    presets::{self, PRESETS},
     problem::SourceSpan,
     read::{Duration, Fields, Value},
     resolved::ResolvedValue,
@@ -109,9 +109,13 @@ pub(super) fn misplaced_setting_help(key: &str) -> Option<String> {
 }
 
 fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
-    let preset = fields.word_of("preset", PRESETS.iter().map(|preset| (preset.name, preset)));
+    let preset = fields.word_of("preset", presets::names());
     fields.whole.cx.preset.set(preset);
     let preset = preset.unwrap_or(&PRESETS[0]);
+    // `consul` and `consul-lan` resolve to the same scenario.
+    if let Some((_, name)) = fields.resolved.iter_mut().find(|(key, _)| key == "preset") {
+        *name = ResolvedValue::Plain(preset.name.to_owned());
+    }
     let mut configs = vec![settings(fields, &preset.config)];
     let start = fields.word_of("start", fields.words("start"));
     let converged = start == Some("converged");

@@ -76,7 +76,7 @@ fn the_default_scenario_loads_with_every_preset() {
         assert_eq!(scenario.plan.cluster.configs[0], preset.config);
         check_round_trip(&scenario);
     }
-    let text = default_text("memberlist", 5, Some("5"), Some("0"));
+    let text = default_text("member", 5, Some("5"), Some("0"));
     let problems = load(Source::new("default", &text), &Overrides::default()).unwrap_err();
     assert_eq!(problems.0.len(), 3, "{problems}");
 }
@@ -217,6 +217,21 @@ fn a_preset_is_equivalent_in_a_file_and_as_an_option() {
         assert_eq!(overridden.plan, written.plan, "{}", preset.name);
         check_round_trip(&written);
     }
+}
+
+#[test]
+fn a_product_name_stands_for_its_first_preset() {
+    let hash = |preset: &str| with_cluster(&format!("nodes: 9, preset: {preset}"), &[]).hash;
+    assert_eq!(hash("consul"), hash("consul-lan"));
+    assert_eq!(hash("docker"), hash("docker-networkdb"));
+}
+
+#[test]
+fn a_release_belongs_to_the_product_of_the_preset() {
+    let warning = |preset| warnings(&format!("nodes: 3, preset: {preset}, release: '2.9.0'"), "");
+    assert!(warning("mimir").contains("Mimir 2.9.0 sends"));
+    assert!(warning("loki").contains("Loki 2.9.0 sends"));
+    assert_eq!(warning("tempo"), "");
 }
 
 #[test]

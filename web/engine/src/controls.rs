@@ -114,7 +114,7 @@ fn settings(scenario: &CheckedScenario) -> Vec<Control> {
     let mut controls = Vec::new();
     let (all, groups) = (scenario.settings(), scenario.plan.cluster.groups.len());
     let preset = scenario.preset.name;
-    let product = match preset {
+    let product = match scenario.preset.family() {
         "alertmanager" => Product::Alertmanager,
         "dskit" => Product::Dskit,
         _ if preset.starts_with("consul-") => Product::Consul,

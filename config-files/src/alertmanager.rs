@@ -77,6 +77,14 @@ fn flag_of(setting: &str) -> Option<String> {
     Some(format!("--cluster.{}", key_of(FLAGS, setting)?))
 }
 
+/// Returns the setting that a flag or a field of the Prometheus Operator refers to.
+pub fn setting_of(key: &str) -> Option<&'static str> {
+    match key.strip_prefix("cluster.") {
+        Some(flag) => keys::setting_of(FLAGS, flag),
+        None => keys::setting_of(OPERATOR_FIELDS, key),
+    }
+}
+
 /// Imports flags, Prometheus Operator YAML or `alertmanager.yml`.
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let (sources, product) = (SourceFiles::new(files), Product::Alertmanager);

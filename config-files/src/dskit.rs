@@ -117,6 +117,18 @@ fn key_of(table: &[Key], setting: &str) -> Option<String> {
     keys::key_of(table, setting).filter(|_| !UNRELEASED_SETTINGS.contains(&setting))
 }
 
+/// Returns the setting that a YAML key, with or without its parents, or a flag refers to.
+pub fn setting_of(key: &str) -> Option<&'static str> {
+    let (place, name) = key.rsplit_once('.').unwrap_or_default();
+    let within = key.strip_prefix("memberlist.");
+    keys::setting_of(KEYS, within.unwrap_or(key))
+        .or_else(|| keys::setting_of(&FLAGS, within?))
+        .or_else(|| {
+            keys::setting_of(ring::KEYS, if ring::PLACES.contains(&place) { name } else { key })
+        })
+        .or_else(|| keys::setting_of(ring::FLAGS, key))
+}
+
 /// Imports the application's YAML files and flags.
 pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let (sources, preset) = (SourceFiles::new(files), "dskit");
@@ -483,12 +495,7 @@ pub fn export(_pool: Pool, config: &Config, options: ExportOptions<'_>) -> Expor
         };
         text.to_owned()
     };
-    let mut default = preset_config("dskit").clone();
-    // The preset uses the token count of Grafana's deployments, which is above the default.
-    if let Some(app) = &mut default.app {
-        app.tokens = ring::DEFAULT_TOKENS;
-    }
-    let default = options.defaults.unwrap_or(&default);
+    let default = options.defaults.unwrap_or_else(|| preset_config("mimir"));
     let mut settings = export_settings(config, default, key, why, options.always_written);
     settings.check_encryption(config, "dskit uses TLS (`tls_enabled`)");
     let comments = settings.comments(options)?;

@@ -87,6 +87,17 @@ pub fn key_of(table: &[Key], setting: &str) -> Option<String> {
     })
 }
 
+/// Returns the setting that a dotted key path refers to. This is the inverse of [`key_of`].
+pub fn setting_of(table: &[Key], key: &str) -> Option<&'static str> {
+    each_key(table).find_map(|(name, meaning)| match meaning {
+        KeyMeaning::Setting(setting) => (name == key).then_some(setting),
+        KeyMeaning::Block(inner) | KeyMeaning::StrictBlock(inner) => {
+            setting_of(inner, key.strip_prefix(name)?.strip_prefix('.')?)
+        }
+        _ => None,
+    })
+}
+
 /// Returns whether a flag takes a value, or `None` if the value is optional or the flag is unknown.
 pub fn takes_value(table: &[Key], flag: &str) -> Option<bool> {
     let (_, meaning) = each_key(table).find(|(name, _)| *name == flag)?;

@@ -27,6 +27,7 @@ mod import_builder;
 mod keys;
 mod memberlist;
 mod model;
+mod names;
 mod nomad;
 mod placeholders;
 mod release;
@@ -49,6 +50,7 @@ pub use model::{
     Exported, File, Imported, Inexpressible, Note, NoteKind, Origin, Pool, Product, Service,
     Setting,
 };
+pub use names::{pool_of_key, setting_path};
 pub use remarks::Remarks;
 pub use servers::product_with_servers;
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_scenarios::{ConfigValue, Overrides, Source, load, parse_duration};
+use wavetank_scenarios::{ConfigValue, Overrides, Source, load, parse_duration, server_setting};
 
 use crate::{
     ExportOptions, NoteKind, Origin, Product, Setting,
@@ -64,6 +64,15 @@ fn keys(product: Product) -> impl Iterator<Item = (&'static str, Type, &'static 
     KEYS.iter().map(move |&(name, kind, consul, nomad)| {
         (name, kind, if product == Product::Consul { consul } else { nomad })
     })
+}
+
+/// Returns the server setting that has the same meaning as a key of Consul or Nomad.
+pub fn setting_of(key: &str) -> Option<&'static str> {
+    let &(name, kind, ..) = KEYS
+        .iter()
+        .find(|row| row.2.split(' ').chain(row.3.split(' ')).any(|known| known == key))?;
+    // `bootstrap_expect` is also a scenario key, which does not change the number of servers.
+    server_setting(name).filter(|_| !key.is_empty() && kind != InvertedFlag && name != "servers")
 }
 
 /// Returns the product whose servers a preset can simulate.

@@ -25,6 +25,7 @@ use crate::{
 use KeyMeaning::{EncryptionKey, Setting};
 
 pub use services::evidence;
+pub use table::setting_of;
 pub use write::export;
 
 /// Returns the names of a pool's preset and its underlying memberlist profile.

@@ -111,3 +111,8 @@ const SHARED: &[Key] = &[
         Irrelevant,
     ),
 ];
+
+/// Returns the setting that a key of this pool refers to.
+pub fn setting_of(pool: Pool, key: &str) -> Option<&'static str> {
+    crate::keys::setting_of(&top_level_keys(pool), key)
+}

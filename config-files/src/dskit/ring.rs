@@ -4,12 +4,16 @@
 //! `ingester.lifecycler` and its `ring`. The flag names differ in the same way.
 
 use wavetank_protocol::time::{MINUTE, SECOND};
-use wavetank_scenarios::ConfigValue::{self, Duration, Flag, Number};
+use wavetank_scenarios::{
+    CONFIG_KEYS,
+    ConfigValue::{self, Duration, Flag},
+};
 
 use super::chart::{ends_with, walk};
 use crate::{
     import_builder::{ImportBuilder, normalize_go_bool},
     keys::{self, Key, KeyMeaning, SAME_NAME},
+    preset_config,
     source_files::{Node, Pair, SourceSpan},
 };
 use KeyMeaning::{Custom, Setting};
@@ -22,6 +26,9 @@ pub const KEYS: &[Key] = &[
     ("unregister_on_shutdown", Setting("unregister")),
     ("autoforget_unhealthy", Custom),
 ];
+
+/// The maps that contain [`KEYS`].
+pub const PLACES: [&str; 3] = ["ingester.ring", "ingester.lifecycler", "ingester.lifecycler.ring"];
 
 /// Ring flags. Each entry lists Mimir's name first.
 pub const FLAGS: &[Key] = &[
@@ -50,10 +57,6 @@ pub fn chart_key(roots: &[Node]) -> Option<String> {
     let is_chart = |key: &&String| matches!(key.as_str(), "mimir" | "loki" | "pyroscope" | "tempo");
     roots.iter().flat_map(Node::pairs).map(|pair| &pair.key).find(is_chart).cloned()
 }
-
-/// Default number of tokens per instance.
-pub const DEFAULT_TOKENS: u32 = 128;
-const TOKENS: (&str, ConfigValue) = ("tokens", Number(DEFAULT_TOKENS as u64));
 
 /// The application that the files configure. If several match, the last variant wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,37 +96,38 @@ impl Program {
         }
     }
 
-    /// Returns the application's defaults that differ from the preset.
-    const fn defaults(self) -> &'static [(&'static str, ConfigValue)] {
-        match self {
-            Self::Mimir => &[TOKENS],
+    /// Returns the application's defaults that differ from the preset `dskit`.
+    fn defaults(self) -> Vec<(&'static str, ConfigValue)> {
+        let (preset, own): (_, &[_]) = match self {
+            Self::Mimir => ("mimir", &[]),
+            Self::Loki => ("loki", &[]),
+            Self::Tempo => ("tempo", &[]),
             // The chart has used these heartbeat settings since 5.3.0 (grafana/mimir#6860).
-            Self::MimirChart => &[
-                ("heartbeat_period", Duration(2 * MINUTE)),
-                ("heartbeat_timeout", Duration(10 * MINUTE)),
-                ("unregister", Flag(false)),
-                ("enable_compression", Flag(false)),
-            ],
-            Self::Loki => &[TOKENS, ("heartbeat_period", Duration(5 * SECOND))],
+            Self::MimirChart => (
+                "dskit",
+                &[
+                    ("heartbeat_period", Duration(2 * MINUTE)),
+                    ("heartbeat_timeout", Duration(10 * MINUTE)),
+                    ("unregister", Flag(false)),
+                    ("enable_compression", Flag(false)),
+                ],
+            ),
             // Cortex has a copy of older dskit code (`pkg/ring/kv/memberlist`).
-            Self::Cortex => &[
-                TOKENS,
-                ("heartbeat_period", Duration(5 * SECOND)),
-                ("tcp_timeout", Duration(10 * SECOND)),
-                ("packet_dial_timeout", Duration(5 * SECOND)),
-                ("disable_tcp_pings", Flag(false)),
-            ],
-            Self::Tempo => &[
-                TOKENS,
-                ("heartbeat_period", Duration(5 * SECOND)),
-                ("heartbeat_timeout", Duration(5 * MINUTE)),
-                ("replication_factor", Number(1)),
-                ("retransmit_mult", Number(2)),
-                ("gossip_interval", Duration(SECOND)),
-                ("gossip_nodes", Number(2)),
-                ("enable_compression", Flag(false)),
-            ],
-        }
+            Self::Cortex => (
+                "loki",
+                &[
+                    ("tcp_timeout", Duration(10 * SECOND)),
+                    ("packet_dial_timeout", Duration(5 * SECOND)),
+                    ("disable_tcp_pings", Flag(false)),
+                ],
+            ),
+        };
+        let (config, dskit) = (preset_config(preset), preset_config("dskit"));
+        let changed = CONFIG_KEYS.iter().filter(|key| key.get(config) != key.get(dskit));
+        changed
+            .filter_map(|key| Some((key.name, key.get(config)?)))
+            .chain(own.iter().copied())
+            .collect()
     }
 }
 
@@ -150,7 +154,6 @@ impl Ring {
         builder: &mut ImportBuilder<'_>,
     ) -> Vec<String> {
         let mut found: Vec<(String, &Pair)> = Vec::new();
-        let places = ["ingester.ring", "ingester.lifecycler", "ingester.lifecycler.ring"];
         let chart = Program::of_chart(owner);
         let mut visit = |entry: &'v Pair, path: &str| {
             let key = entry.key.as_str();
@@ -164,7 +167,7 @@ impl Ring {
                 || ends_with(path, "common") && key == "replication_factor";
             let is_ring_setting = match keys::each_key(KEYS).find(|(name, _)| *name == entry.key) {
                 Some((_, Custom)) => ends_with(path, "ingester"),
-                Some(_) => in_common_ring || places.iter().any(|place| ends_with(path, place)),
+                Some(_) => in_common_ring || PLACES.iter().any(|place| ends_with(path, place)),
                 None => false,
             };
             if is_ring_setting {
@@ -228,7 +231,7 @@ impl Ring {
             program => program,
         };
         for (name, value) in program.defaults() {
-            builder.set_default(name, *value);
+            builder.set_default(name, value);
         }
         if program == Program::MimirChart
             && let Some(unset) = builder.describe_unset(&["heartbeat_period", "heartbeat_timeout"])

@@ -1,4 +1,4 @@
-//! Finds the cause of a problem by replaying its run. See `docs/explain.md`.
+//! Finds the cause of a problem by replaying its run. See `docs/how-to/explain.md`.
 //!
 //! [`problems`] lists the problems in a report, and then its symptoms. [`explain`] replays one run and records
 //! the trace lines and packets around the problem. The module of the problem's product then picks the

@@ -1,7 +1,8 @@
 //! Parses `--vary KEY=V1,V2` and `--vary KEY=LO..HI:STEP`. Tuning also accepts ranges without a
 //! step (`crate::tune`).
 
-use wavetank_scenarios::{full_path, parse_duration, server_setting, write_duration};
+use wavetank_config_files::setting_path;
+use wavetank_scenarios::{parse_duration, server_setting, write_duration};
 
 /// A scenario key and the values to try for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +68,7 @@ impl Knob {
         {
             return Err(format!("{path}: duplicate value `{twice}` at position {}", i + 1));
         }
-        Ok(Self { path: full_path(path), values })
+        Ok(Self { path: setting_path(path), values })
     }
 }
 

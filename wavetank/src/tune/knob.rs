@@ -1,9 +1,10 @@
 //! The settings that tuning may change. Ranges expand to round values that an operator would write.
 
 use wavetank_config_files::Product;
+use wavetank_config_files::setting_path;
 use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_scenarios::{
-    CheckedScenario, full_path, nearest, parse_duration, server_setting, server_setting_maximum,
+    CheckedScenario, nearest, parse_duration, server_setting, server_setting_maximum,
     write_duration,
 };
 use wavetank_sim_core::metrics::{Component, Metric, Topic};
@@ -34,7 +35,7 @@ impl Knob {
     /// Returns a message if the syntax or range is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         if !text.contains('=') && !text.trim().is_empty() {
-            return Ok(Self { path: full_path(text.trim()), values: Vec::new() });
+            return Ok(Self { path: setting_path(text.trim()), values: Vec::new() });
         }
         if let Some((path, range)) = text.split_once('=')
             && let Some((low, high)) = range.split_once("..")
@@ -46,7 +47,7 @@ impl Knob {
             }
             let values =
                 round_values(low, high).map_err(|why| format!("{path}: `{range}`: {why}"))?;
-            return Ok(Self { path: full_path(path), values });
+            return Ok(Self { path: setting_path(path), values });
         }
         Self::parse_list(text)
     }

@@ -1,19 +1,18 @@
 //! Command-line definitions: the commands, shared options and value parsers.
 
-use std::ffi::OsStr;
-
 use clap::{
-    Arg, Args, Error, Parser, Subcommand,
+    ArgMatches, Args, Parser, Subcommand,
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
-    error::{ContextKind, ContextValue},
 };
 use wavetank::{
+    Scenario,
+    config_files::{Pool, pool_of_key, setting_path},
     protocol::Nanos,
-    scenarios::{parse_duration, presets::PRESETS},
+    scenarios::{parse_duration, presets},
     sim_core::{threshold::Threshold, units::size},
 };
 
-use crate::{commands, screen::Color};
+use crate::{commands, exit::Failure, screen::Color};
 
 /// The version string. Debug builds note that they are slower.
 const VERSION: &str = if cfg!(debug_assertions) {
@@ -35,13 +34,13 @@ const VERSION: &str = if cfg!(debug_assertions) {
     arg_required_else_help = true,
     after_help = "\
 Examples:
-  wavetank run first-crash            Run a built-in scenario
-  wavetank init my.yaml               Create your own scenario
-  wavetank run my.yaml -o out         Run it and write out/report.html
-  wavetank play my.yaml               Explore it in a browser
-  wavetank run --config consul.hcl    Simulate your Consul configuration
-  wavetank tune --config consul.hcl   Find better gossip settings
-  wavetank fuzz my.yaml               Test it under random faults
+  wavetank run first-crash       Run a built-in scenario
+  wavetank run consul.hcl        Simulate your Consul configuration
+  wavetank tune consul.hcl       Find better gossip settings
+  wavetank init my.yaml          Create your own scenario
+  wavetank run my.yaml -o out    Run it and write out/report.html
+  wavetank play my.yaml          Explore it in a browser
+  wavetank fuzz my.yaml          Test it under random faults
 
 Exit codes:
   0    Success
@@ -83,7 +82,7 @@ pub enum Command {
     Check(commands::check::Args),
     /// List, show or copy the built-in scenarios
     Scenarios(commands::scenarios::Args),
-    /// List metrics with their units and aggregations
+    /// List the metrics that thresholds can use
     Metrics(commands::metrics::Args),
     /// Print the JSON Schema for scenario files
     Schema,
@@ -125,15 +124,16 @@ pub struct Changes {
     /// Run once with this seed
     #[arg(long, value_name = "N", conflicts_with = "seeds", value_parser = seed)]
     pub seed: Option<u64>,
-    /// Number of runs, starting at the scenario's first seed, or an inclusive range of seeds such
-    /// as 1..20
+    /// Number of runs, or a range such as 1..20 (inclusive). A number counts from the scenario's
+    /// first seed
     #[arg(long, value_name = "N|A..B", value_parser = seeds)]
     pub seeds: Option<Seeds>,
     /// Total number of nodes (groups are scaled proportionally)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub nodes: Option<u32>,
-    /// Override a scenario key, such as GossipInterval=500ms, network.loss=1% or timeline.ID.at=5s
-    /// (repeatable)
+    /// Override a setting or scenario key, such as GossipInterval=500ms, network.loss=1% or
+    /// timeline.ID.at=5s (repeatable). A product's own names also work, such as
+    /// gossip_lan.gossip_interval, retransmit_factor or cluster.gossip-interval
     #[arg(long, value_name = "PATH=VALUE", value_parser = setting)]
     pub set: Vec<(String, String)>,
 }
@@ -192,39 +192,40 @@ pub fn memory(text: &str) -> Result<u64, String> {
         .ok_or_else(|| "expected a size such as 6GB or 512MiB".to_owned())
 }
 
-/// Returns a parser for preset names.
+/// Returns a parser for preset names, which turns `consul` into `consul-lan`.
 pub fn preset() -> impl TypedValueParser<Value = String> {
-    PresetName(PossibleValuesParser::new(PRESETS.iter().map(|p| p.name)))
+    one_of(presets::names().map(|(name, preset)| (name, None, preset.name))).map(str::to_owned)
 }
 
-/// A parser for preset names. If a name is unknown, the error suggests the first preset with that
-/// prefix, such as `consul-lan` for `consul`.
-#[derive(Clone)]
-struct PresetName(PossibleValuesParser);
-
-impl TypedValueParser for PresetName {
-    type Value = String;
-
-    fn parse_ref(
-        &self,
-        command: &clap::Command,
-        argument: Option<&Arg>,
-        value: &OsStr,
-    ) -> Result<String, Error> {
-        self.0.parse_ref(command, argument, value).map_err(|mut error| {
-            let start = value.to_str().filter(|start| !start.is_empty());
-            let first = start.and_then(|s| PRESETS.iter().find(|p| p.name.starts_with(s)));
-            if let Some(preset) = first {
-                let name = ContextValue::String(preset.name.to_owned());
-                error.insert(ContextKind::SuggestedValue, name);
+/// Rejects a key of the Consul pool that is not simulated, such as `gossip_wan.gossip_nodes` in a
+/// LAN pool. Without this check, the key would change the other pool.
+pub fn check_pool_of_keys(matches: &ArgMatches) -> Result<(), Failure> {
+    let values = |ids: &'static [&'static str]| {
+        let raw = ids.iter().filter_map(|id| matches.try_get_raw(id).ok().flatten());
+        raw.flatten().filter_map(|value| value.to_str())
+    };
+    let preset_of = |name: &str| {
+        let path = std::path::Path::new(name);
+        // A pipe can be read only once.
+        let file = path.is_file().then(|| Scenario::open(path).ok()?.check().ok()).flatten();
+        file.map(|checked| checked.preset).or_else(|| presets::get(name))
+    };
+    for text in values(&["set", "with", "vary", "widen"]) {
+        let key = text.split('=').next().unwrap_or_default().trim();
+        let Some(pool) = pool_of_key(key) else { continue };
+        let mut inputs = values(&["preset", "scenario", "scenarios", "a", "b", "from"]);
+        let is_wan = values(&["pool"]).any(|pool| pool == "wan")
+            || inputs.find_map(preset_of).is_some_and(|preset| preset.name == "consul-wan");
+        let problem = match (pool, is_wan) {
+            (Pool::Wan, false) => {
+                "the WAN pool; select it with `--preset consul-wan` or `--config FILE --pool wan`"
             }
-            error
-        })
+            (Pool::Lan, true) => "the LAN pool, but the WAN pool is selected; use `gossip_wan`",
+            _ => continue,
+        };
+        return Err(Failure::Usage(format!("`{key}` applies to {problem}")));
     }
-
-    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        self.0.possible_values()
-    }
+    Ok(())
 }
 
 fn seed(text: &str) -> Result<u64, String> {
@@ -254,10 +255,10 @@ pub fn seeds(text: &str) -> Result<Seeds, String> {
     }
 }
 
-/// Parses `PATH=VALUE` and expands a bare setting name to its full path: `gossip_interval` becomes
-/// `cluster.config.gossip_interval`.
+/// Parses `PATH=VALUE` and expands a setting name, Wavetank's or a product's, to its full path:
+/// `gossip_interval` becomes `cluster.config.gossip_interval`.
 pub fn setting(text: &str) -> Result<(String, String), String> {
-    key_value(text).map(|(key, value)| (wavetank::scenarios::full_path(&key), value))
+    key_value(text).map(|(key, value)| (setting_path(&key), value))
 }
 
 /// Parses `KEY=VALUE` without expanding the key.
@@ -283,10 +284,10 @@ pub fn requirement(text: &str) -> Result<(String, String), String> {
 
 /// The help text for a list of SCENARIO arguments.
 pub const SCENARIOS: &str =
-    "Scenario files, directories, built-in scenario names, or `-` for stdin";
+    "Scenario files, directories or built-in names (`-` for stdin), or one product configuration";
 
 /// The help text for a SCENARIO argument.
-pub const SCENARIO: &str = "Scenario file, built-in scenario name, or `-` for stdin";
+pub const SCENARIO: &str = "Scenario, built-in name or product configuration (`-` for stdin)";
 
 #[cfg(test)]
 mod tests {
@@ -297,20 +298,6 @@ mod tests {
     #[test]
     fn the_arguments_are_consistent() {
         Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn a_preset_prefix_suggests_the_first_match() {
-        for (typed, meant) in [
-            ("consul", "consul-lan"),
-            ("serf", "serf-lan"),
-            ("docker", "docker-networkdb"),
-            ("consul-wen", "consul-wan"),
-        ] {
-            let error = preset().parse_ref(&Cli::command(), None, OsStr::new(typed));
-            let error = error.expect_err("no preset");
-            assert!(error.to_string().contains(&format!("exists: '{meant}'")), "{error}");
-        }
     }
 
     #[test]

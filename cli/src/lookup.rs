@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use wavetank::{
     Plan, Scenario, Slot,
-    config_files::Imported,
+    config_files::{Imported, Product},
     operator::slot_of,
     scenarios::{
         default_text,
@@ -75,11 +75,9 @@ pub fn scenario(argument: &str, screen: &Screen) -> Result<Scenario, Failure> {
     }
     let path = Path::new(argument);
     let builtin = library::get(argument);
-    // A pipe can be read only once, so only inspect files and directories.
-    let is_readable = path.is_file() || path.is_dir() && builtin.is_none();
-    if let Some(product) = is_readable.then(|| product::guess_product(path)).flatten() {
+    if let Some(product) = product_of(argument) {
         return Err(Failure::Usage(format!(
-            "`{argument}` is a configuration for {product}, not a scenario; simulate it with `wavetank run --config {argument}`"
+            "`{argument}` is a configuration for {product}, not a scenario; pass it with `--config {argument}`"
         )));
     }
     // Also true for the pipe that a shell passes for `<(command)`.
@@ -110,6 +108,17 @@ pub fn scenario(argument: &str, screen: &Screen) -> Result<Scenario, Failure> {
         return Err(Failure::Usage(format!("file `{argument}` not found; {hint}")));
     }
     Scenario::builtin(argument)
+}
+
+/// Returns the product that `argument` configures, if it is a configuration file or directory.
+pub fn product_of(argument: &str) -> Option<Product> {
+    let path = Path::new(argument);
+    // A pipe can be read only once, so only inspect files and directories.
+    let is_readable = path.is_file()
+        || path.is_dir()
+            && library::get(argument).is_none()
+            && folder::results_hint(path).is_none();
+    is_readable.then(|| product::guess_product(path)).flatten()
 }
 
 /// Returns whether `text` looks like a scenario, valid or not. A `version` key alone is not enough,

@@ -8,6 +8,7 @@ mod commands;
 mod conditions;
 mod exit;
 mod folder;
+mod help;
 mod interrupt;
 mod lookup;
 mod product;
@@ -20,7 +21,7 @@ mod source;
 use std::process::ExitCode;
 use wavetank::describe;
 
-use clap::Parser;
+use clap::FromArgMatches;
 use wavetank::sim_core::sanitize::sanitize_plain;
 
 /// Counts allocated bytes so that `--memory` can be enforced.
@@ -40,9 +41,14 @@ fn exit_with_usage(error: &clap::Error) -> ! {
 }
 
 fn main() -> ExitCode {
-    let cli = args::Cli::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
+    let words: Vec<_> = std::env::args_os().collect();
+    let is_brief = words.len() == 1 || words.iter().any(|word| word == "-h");
+    let matches = help::command(is_brief).try_get_matches_from(words);
+    let matches = matches.unwrap_or_else(|error| exit_with_usage(&error));
+    let cli = args::Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit_with_usage(&error));
     let screen = screen::Screen::new(&cli.common);
-    match commands::perform(cli.command, &screen) {
+    let checked = matches.subcommand().map_or(Ok(()), |(_, own)| args::check_pool_of_keys(own));
+    match checked.and_then(|()| commands::perform(cli.command, &screen)) {
         Ok(exit) => ExitCode::from(exit as u8),
         Err(failure) => {
             screen.failure(&failure);

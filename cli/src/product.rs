@@ -58,8 +58,8 @@ pub const fn pool_name(pool: Pool) -> &'static str {
 /// Product configuration files whose settings are applied to a scenario.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub struct ConfigFiles {
-    /// Read settings from a product's configuration file or directory (repeatable; later files take
-    /// precedence). Use GROUP=FILE to apply a file to one group
+    /// Read settings from a product's configuration (a file or directory; repeatable, and later
+    /// files take precedence). Use GROUP=FILE to apply a file to one group
     #[arg(long, value_name = "FILE|GROUP=FILE")]
     pub config: Vec<String>,
     #[command(flatten)]

@@ -5,7 +5,8 @@
 use wavetank::{
     Overrides, Scenario,
     config_files::Imported,
-    scenarios::{Workload, full_path, presets},
+    protocol::Nanos,
+    scenarios::{Workload, default_text_within, full_path, presets, write_duration},
 };
 
 use crate::{
@@ -23,7 +24,7 @@ pub const DEFAULT_PRESET: &str = "memberlist-lan";
 pub struct Source {
     #[command(flatten)]
     pub changes: Changes,
-    /// Use a product's or profile's default settings (`cluster.preset`)
+    /// Use a product's defaults, such as consul or mimir (`cluster.preset`)
     #[arg(long, value_name = "NAME", value_parser = args::preset(), conflicts_with = "config")]
     pub preset: Option<String>,
     #[command(flatten)]
@@ -34,12 +35,30 @@ pub struct Source {
     /// One-way latency, such as 5ms (`network.latency`)
     #[arg(long, value_name = "DURATION")]
     pub latency: Option<String>,
+    /// Simulated time, such as 10m (`duration`). The default scenario is compressed to fit
+    #[arg(long, value_name = "DURATION", value_parser = args::time)]
+    pub duration: Option<Nanos>,
     /// Add a threshold, such as 'detection.all: p99 < 15s' (repeatable)
     #[arg(long, value_name = "METRIC: EXPR", value_parser = args::requirement)]
     pub require: Vec<(String, String)>,
 }
 
 impl Source {
+    /// Treats the positional `argument` as the first `--config` if it is a product's configuration,
+    /// and returns whether it is.
+    pub fn take_config(&mut self, argument: Option<&String>) -> Result<bool, Failure> {
+        let Some(file) = argument.filter(|name| lookup::product_of(name).is_some()) else {
+            return Ok(false);
+        };
+        if self.preset.is_some() {
+            return Err(Failure::Usage(format!(
+                "`{file}` is a product configuration, which selects the preset; remove `--preset`"
+            )));
+        }
+        self.config.config.insert(0, file.clone());
+        Ok(true)
+    }
+
     /// Returns whether any option other than the seeds is set.
     pub fn has_any_option(&self) -> bool {
         self.command_words(Some("")).is_none_or(|words| words.len() > 1)
@@ -71,7 +90,8 @@ impl Source {
                 "using the default scenario ({settings}, {nodes} nodes); \
                  run `wavetank scenarios` to list others"
             ));
-            lookup::default_scenario(preset, nodes, loss, latency)
+            let limit = self.duration.unwrap_or(Nanos::MAX);
+            Scenario::raw("default", &default_text_within(preset, nodes, [loss, latency], limit))
         };
         self.scenario_or(name, default, screen)
     }
@@ -86,6 +106,7 @@ impl Source {
     ) -> Result<(Scenario, Option<Imported>), Failure> {
         let imported = self.config.imported(screen)?;
         let mut changes = self.changes.clone();
+        changes.set.extend(self.duration.map(|time| ("duration".to_owned(), write_duration(time))));
         let mut scenario = if let Some(name) = name {
             for (path, value) in [
                 ("cluster.preset", &self.preset),
@@ -185,6 +206,7 @@ impl Source {
         option("nodes", self.changes.nodes.map(|nodes| nodes.to_string()));
         option("loss", self.loss.clone());
         option("latency", self.latency.clone());
+        option("duration", self.duration.map(write_duration));
         for (path, value) in &self.changes.set {
             let short = path.rsplit('.').next().filter(|short| full_path(short) == *path);
             option("set", Some(format!("{}={value}", short.unwrap_or(path))));

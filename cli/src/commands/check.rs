@@ -12,12 +12,12 @@ use wavetank::{
 };
 
 use crate::{
-    args::{self, Changes, ListFormat},
+    args::{self, ListFormat},
     describe::{self, duration},
     exit::{Exit, Failure},
     lookup, resources,
     screen::{Screen, pretty_json},
-    source::with_changes,
+    source::Source,
 };
 
 /// Validate and describe scenarios without running them
@@ -28,6 +28,7 @@ estimates. Low available memory affects the exit code only with --memory.
 
 Examples:
   wavetank check my.yaml
+  wavetank check my.yaml --config consul.hcl
   wavetank check scenarios/ --format json
   wavetank check zone-partition --nodes 10000 --memory 6GB
 
@@ -36,10 +37,10 @@ Exit codes:
   1  A run would exceed --memory
   2  Usage error or invalid scenario")]
 pub struct Args {
-    #[arg(required = true, value_name = "SCENARIO", help = args::SCENARIOS)]
-    scenarios: Vec<String>,
+    #[arg(required_unless_present_any = ["config", "preset"], value_name = "SCENARIO", help = args::SCENARIOS)]
+    pub(super) scenarios: Vec<String>,
     #[command(flatten)]
-    changes: Changes,
+    pub(super) source: Source,
     /// Fail if a run would need more memory than this, such as 6GB
     #[arg(long, value_name = "LIMIT", value_parser = args::memory)]
     memory: Option<u64>,
@@ -51,10 +52,15 @@ pub struct Args {
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let mut objects = Vec::new();
     let (mut invalid, mut too_large) = (0, 0);
-    let names = lookup::expand_directories(&args.scenarios);
-    for (i, name) in names.iter().enumerate() {
-        let checked = lookup::scenario(name, screen).and_then(|s| {
-            let scenario = with_changes(s, &args.changes);
+    let files = lookup::expand_directories(&args.scenarios);
+    let mut names: Vec<_> = files.iter().map(|name| Some(name.as_str())).collect();
+    if names.is_empty() {
+        names.push(None);
+    }
+    for (i, &name) in names.iter().enumerate() {
+        let scenario = args.source.scenario(name, screen);
+        let name = name.unwrap_or("default");
+        let checked = scenario.and_then(|scenario| {
             let checked = scenario.check()?;
             Ok((scenario, checked))
         });

@@ -95,8 +95,8 @@ pub struct Args {
     product_choice: ProductChoice,
     #[command(flatten)]
     conditions: ConditionOptions,
-    /// Exit with code 99 if any scorecard metric gets worse by more than this factor, such as 2, or
-    /// a new problem is common
+    /// Fail if B is worse by this factor, such as 2. The exit code is 99 if any scorecard metric
+    /// exceeds the factor, or a new problem is common
     #[arg(long, value_name = "FACTOR", value_parser = conditions::factor)]
     max_regression: Option<f64>,
     /// Metric to compare in addition to the scorecard, such as detection.all:p99 (repeatable)

@@ -37,9 +37,9 @@ Examples:
   wavetank explain my.yaml --seeds 50")]
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// List the problems and symptoms, worst first, without explaining them
     #[arg(long, conflicts_with = "node")]
     list: bool,

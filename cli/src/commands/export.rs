@@ -7,8 +7,8 @@ use clap::builder::TypedValueParser;
 use wavetank::{
     Scenario,
     config_files::{
-        ExportOptions, Form, Imported, Inexpressible, OnInexpressible, Pool, Product, Remarks,
-        export, product_with_servers,
+        self, ExportOptions, Form, Imported, Inexpressible, OnInexpressible, Pool, Product,
+        Remarks, export, product_with_servers,
     },
     reports::{answers::next_steps::shell_words, units::plural},
     scenarios::{default_text, full_path, server_setting},
@@ -37,7 +37,7 @@ Examples:
       --why '7x fewer false positives'
   wavetank export my.yaml --product nomad --inexpressible comment")]
 pub struct Args {
-    /// Scenario file, built-in scenario name, or product configuration file or directory
+    /// Scenario, built-in name or product configuration (a file or directory)
     #[arg(value_name = "SCENARIO|FILE", required_unless_present = "preset")]
     from: Option<String>,
     /// Start from a preset instead of a file
@@ -124,8 +124,12 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let form = args.form.or(file_of_same_product.map(|file| file.form)).unwrap_or_default();
     let label = checked.labels.get(usize::from(config.label.id)).map_or("", String::as_str);
     // The strict options fail on any setting that the product does not expose.
+    let has_own_defaults =
+        product == Product::Dskit && checked.preset.family() != checked.preset.name;
     let defaults = file_of_same_product.map(|file| &file.defaults);
-    let changed = args.set.iter().filter_map(|(key, _)| server_setting(&full_path(key)));
+    let defaults = defaults.or_else(|| has_own_defaults.then_some(&checked.preset.config));
+    let changed =
+        args.set.iter().filter_map(|(key, _)| server_setting(&config_files::setting_path(key)));
     let always_written = &changed.collect::<Vec<_>>();
     let scenario = Some(&checked);
     let strict = ExportOptions {
@@ -209,7 +213,8 @@ fn source(args: &Args, screen: &Screen) -> Result<(Scenario, Option<Imported>), 
 /// Returns a scenario to hold the settings of a preset or file. It has servers if the file
 /// describes them or `--set` changes a server setting.
 fn default_scenario(args: &Args, preset: &str, nodes: u32, servers: Option<u32>) -> Scenario {
-    let sets_servers = args.set.iter().any(|(key, _)| server_setting(&full_path(key)).is_some());
+    let sets_servers =
+        args.set.iter().any(|(key, _)| server_setting(&config_files::setting_path(key)).is_some());
     match product_with_servers(preset).filter(|_| servers.is_some() || sets_servers) {
         None => lookup::default_scenario(preset, nodes, None, None),
         Some(product) => {
@@ -224,8 +229,10 @@ fn default_scenario(args: &Args, preset: &str, nodes: u32, servers: Option<u32>)
 /// Returns a setting's path in the scenario. A bare name refers to `group` if given, and otherwise
 /// to the cluster.
 fn setting_path(key: &str, group: Option<&str>) -> String {
+    let path = config_files::setting_path(key);
+    let key = if path == full_path(key) { key } else { path.trim_start_matches("cluster.config.") };
     match (key.contains('.'), group) {
-        _ if server_setting(&full_path(key)).is_some() => full_path(key),
+        _ if server_setting(&path).is_some() => path.clone(),
         (true, _) => key.to_owned(),
         (false, None) => format!("cluster.config.{key}"),
         (false, Some(group)) => format!("cluster.groups.{group}.config.{key}"),
@@ -239,7 +246,7 @@ pub fn product_of_preset(preset: &str) -> Option<(Product, Pool)> {
         "consul-wan" => (Product::Consul, Pool::Wan),
         "serf-lan" | "serf-wan" | "serf-local" => (Product::Serf, Pool::Lan),
         "nomad" => (Product::Nomad, Pool::Lan),
-        "dskit" => (Product::Dskit, Pool::Lan),
+        "dskit" | "mimir" | "loki" | "tempo" => (Product::Dskit, Pool::Lan),
         "alertmanager" => (Product::Alertmanager, Pool::Lan),
         "docker-networkdb" => (Product::Docker, Pool::Lan),
         _ => return None,

@@ -65,7 +65,7 @@ Exit codes:
   130  Interrupted")]
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     /// Number of fault schedules to try [default: 200, or no limit with --time]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     cases: Option<u64>,
@@ -73,7 +73,7 @@ pub struct Args {
     #[arg(long, value_name = "T", value_parser = args::time)]
     time: Option<u64>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// Write the minimal failing scenario to this file [default: NAME-failure.yaml]
     #[arg(short, long, value_name = "FILE")]
     out: Option<PathBuf>,

@@ -1,11 +1,11 @@
-//! `wavetank metrics`: lists each metric's name, unit, meaning and aggregations.
+//! `wavetank metrics`: lists the main metrics by topic, or describes metrics in full.
 
 use std::fmt::Write;
 
 use wavetank::{
-    reports::terminal::style,
+    reports::{Statistic, scorecard::label, terminal::style},
     sim_core::{
-        metrics::{ALL_PROBLEMS, METRICS, Metric, PROBLEMS},
+        metrics::{self, ALL_PROBLEMS, METRICS, Metric, PROBLEMS},
         outcome::Unit,
         threshold::{Aggregate, nearest},
     },
@@ -17,7 +17,20 @@ use crate::{
     screen::Screen,
 };
 
-/// List metrics with their units and aggregations
+/// The metrics that most scenarios need, by topic.
+const MAIN: [(&str, &str); 6] = [
+    ("Failure detection", "detection.all false_positives.episodes"),
+    ("Dissemination", "dissemination.t99 dissemination.t100 convergence heal event.t100"),
+    ("Cost", "bandwidth.node bandwidth.zone packets.node queue.depth"),
+    ("Consul and Nomad", "writes.outage leader.downtime dns.stale_time locks.failover_time"),
+    (
+        "Alertmanager, Mimir and Docker",
+        "silences.late notifications.duplicates ring.t100 ring.quorum_lost endpoints.lost.time",
+    ),
+    ("Health checks", "problems problems.split"),
+];
+
+/// List the metrics that thresholds can use
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Use a metric and one of its aggregations in a threshold
@@ -32,13 +45,20 @@ that cannot end without an operator. To forbid all problems, use the threshold
 Examples:
   wavetank metrics
   wavetank metrics detection
-  wavetank metrics problems")]
+  wavetank metrics --all")]
 pub struct Args {
-    /// Show only metrics whose name or description contains this text
+    /// Describe the metrics that mention this text
     filter: Option<String>,
+    /// Describe every metric, with its aggregations
+    #[arg(long)]
+    all: bool,
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
+    if !args.all && args.filter.is_none() {
+        screen.print(&overview(screen))?;
+        return Ok(Exit::Passed);
+    }
     let filter = args.filter.as_deref().unwrap_or_default().to_lowercase();
     let matches = |m: &&Metric| m.name.contains(&filter) || m.help.to_lowercase().contains(&filter);
     let mut found: Vec<&Metric> = METRICS.iter().copied().filter(matches).collect();
@@ -46,7 +66,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let names: Vec<&str> = METRICS.iter().map(|metric| metric.name).collect();
         let hint = match nearest(&filter, &names) {
             Some(name) => format!("did you mean `{name}`?"),
-            None => "run `wavetank metrics` to list all metrics".to_owned(),
+            None => "run `wavetank metrics --all` to list all metrics".to_owned(),
         };
         return Err(Failure::Usage(format!("no metric matches `{filter}`; {hint}")));
     }
@@ -55,6 +75,26 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     let entries: Vec<String> = found.iter().map(|metric| entry(metric, screen)).collect();
     screen.print(&entries.join("\n"))?;
     Ok(Exit::Passed)
+}
+
+/// Returns the main metrics, each with its label, key and unit.
+fn overview(screen: &Screen) -> String {
+    let mut out = String::new();
+    for (topic, names) in MAIN {
+        let _ = writeln!(out, "{}", screen.style(style::BOLD, topic));
+        for name in names.split(' ') {
+            let metric = metrics::metric(name).expect("a declared metric");
+            let label = label(&Statistic::default_for(metric));
+            // The list is about metrics, so it omits the aggregation in "Queue depth, mean".
+            let label = label.split(", ").next().unwrap_or_default();
+            let unit = screen.style(style::FAINT, unit(metric.unit));
+            let _ = writeln!(out, "  {label:<26}{name:<28}{unit}");
+        }
+        out.push('\n');
+    }
+    out + "Use one in a threshold:  --require 'detection.all: p99 < 20s'\n\
+           Describe one:            wavetank metrics detection.all\n\
+           List the rest:           wavetank metrics --all\n"
 }
 
 fn entry(metric: &Metric, screen: &Screen) -> String {

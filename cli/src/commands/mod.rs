@@ -29,7 +29,30 @@ use crate::{
 };
 
 /// Runs a command.
-pub fn perform(command: Command, screen: &Screen) -> Result<Exit, Failure> {
+pub fn perform(mut command: Command, screen: &Screen) -> Result<Exit, Failure> {
+    match &mut command {
+        Command::Run(run::Args { scenarios, source, .. })
+        | Command::Check(check::Args { scenarios, source, .. }) => {
+            // Among several files, a configuration is more likely a stray match of `*.yaml`.
+            let only = scenarios.first().filter(|_| scenarios.len() == 1);
+            if source.take_config(only)? {
+                scenarios.clear();
+            }
+        }
+        Command::Explain(explain::Args { scenario, source, .. })
+        | Command::Fuzz(fuzz::Args { scenario, source, .. })
+        | Command::Play(play::Args { scenario, source, .. })
+        | Command::Plot(plot::Args { scenario, source, .. })
+        | Command::Serve(serve::Args { scenario, source, .. })
+        | Command::Sweep(sweep::Args { scenario, source, .. })
+        | Command::Trace(trace::Args { scenario, source, .. })
+        | Command::Tune(tune::Args { scenario, source, .. }) => {
+            if source.take_config(scenario.as_ref())? {
+                *scenario = None;
+            }
+        }
+        _ => {}
+    }
     match command {
         Command::Run(args) => run::perform(&args, screen),
         Command::Init(args) => init::perform(&args, screen),

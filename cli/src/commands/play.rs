@@ -32,9 +32,9 @@ Examples:
   wavetank play --preset consul-lan --nodes 40")]
 pub struct Args {
     #[arg(help = args::SCENARIO)]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// HTML file to write
     #[arg(short, long, value_name = "FILE", default_value = "wavetank.html")]
     out: PathBuf,

@@ -42,15 +42,15 @@ Examples:
   wavetank plot results/
   wavetank plot my.yaml --kind dns-stages --vary dns.ttl=0s,30s")]
 pub struct Args {
-    /// Scenario file, built-in scenario name, or the results directory of `run`, `compare`, `sweep`
-    /// or `tune` [default: a few updates]
+    /// Scenario, product configuration or results (the --out directory of `run`, `compare`, `sweep`
+    /// or `tune`) [default: a few updates]
     #[arg(value_name = "SCENARIO|DIR")]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     /// Key to vary and its values, such as RetransmitMult=2,4 (repeatable)
     #[arg(long, value_name = "KEY=V1,V2,...", value_parser = Knob::parse_list)]
     vary: Vec<Knob>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// Plot to draw
     #[arg(long, value_name = "KIND", default_value = "dissemination")]
     kind: Kind,

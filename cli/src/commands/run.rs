@@ -45,12 +45,12 @@ otherwise 64 nodes (3 for Nomad and Alertmanager, 6 for consul-wan).
 
 Examples:
   wavetank run first-crash
+  wavetank run consul.hcl --nodes 3000
   wavetank run my.yaml --seeds 50 -o out
   wavetank run a.yaml b.yaml scenarios/ --format junit > junit.xml
   wavetank run my.yaml --set SuspicionMult=6 --seed 17
   wavetank run --preset consul-lan --nodes 200 --loss 1% \\
       --require 'detection.all: p99 < 30s'
-  wavetank run --config consul.hcl --nodes 3000
   wavetank run rollout.yaml --config new=new.hcl
   wavetank run my.yaml --view n-07 --at 30s
 
@@ -62,9 +62,9 @@ Exit codes:
   130  Interrupted (with --out, rerun the command to resume)")]
 pub struct Args {
     #[arg(value_name = "SCENARIO", help = args::SCENARIOS)]
-    scenarios: Vec<String>,
+    pub(super) scenarios: Vec<String>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// Write results to this directory: report.html, report.json, CSV, JUnit, plots and the
     /// resolved scenario
     #[arg(short, long, value_name = "DIR")]

@@ -59,7 +59,7 @@ Examples:
 )]
 pub struct Args {
     #[arg(value_name = "SCENARIO", help = args::SCENARIO)]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     /// Address of the first node, which agents join. Port 0 picks a free port
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:7946", value_parser = address)]
     listen: SocketAddr,
@@ -81,7 +81,7 @@ pub struct Args {
     #[arg(long, value_name = "TEXT", default_value = "ok", value_parser = answer)]
     answer: String,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// Write results to this directory, as `wavetank run` does
     #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,

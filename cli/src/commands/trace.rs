@@ -38,9 +38,9 @@ Examples:
 #[command(mut_arg("require", |arg| arg.hide(true)))]
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// Show only events that occur on this node
     #[arg(long, value_name = "NAME")]
     node: Option<String>,

@@ -134,7 +134,7 @@ fn init_writes_a_scenario_that_passes_with_every_preset() {
     let shell = Shell::new();
     for preset in wavetank::scenarios::presets::PRESETS {
         // A ring of two has no write quorum after a crash.
-        for nodes in [if preset.name == "dskit" { 3 } else { 2 }, 12] {
+        for nodes in [if preset.family() == "dskit" { 3 } else { 2 }, 12] {
             let file = format!("{}-{nodes}.yaml", preset.name);
             let done = shell.run(&format!("init {file} --preset {} --nodes {nodes}", preset.name));
             assert_eq!(done.code, 0, "{file}: {}", done.err);
@@ -165,7 +165,7 @@ fn init_prints_the_next_command_and_never_overwrites() {
     assert!(spaced.out.ends_with("run 'my: test.yaml'\n"), "{}", spaced.err);
     shell.run("init servers.yaml --preset nomad");
     assert!(shell.read("servers.yaml").contains("\n  nodes: 3\n"));
-    for invalid in ["init x.yaml --nodes 1", "init x.yaml --preset consul", "scenarios new"] {
+    for invalid in ["init x.yaml --nodes 1", "init x.yaml --preset consol", "scenarios new"] {
         assert_eq!(shell.run(invalid).code, 2, "{invalid}");
     }
 }
@@ -173,7 +173,10 @@ fn init_prints_the_next_command_and_never_overwrites() {
 #[test]
 fn metrics_lists_every_metric_with_its_unit_and_aggregations() {
     let shell = Shell::new();
-    let all = shell.run("metrics").out;
+    let main = shell.run("metrics").out;
+    assert_fits(&main);
+    assert!(main.contains(" writes.outage ") && !main.contains("probes.sent"), "{main}");
+    let all = shell.run("metrics --all").out;
     assert_fits(&all);
     for metric in wavetank::sim_core::metrics::METRICS.iter() {
         assert!(
@@ -370,6 +373,32 @@ fn schema_completions_and_man_page_are_complete() {
         [".TH wavetank 1", ".SH WAVETANK RUN", ".SH WAVETANK SCENARIOS COPY", "first\\-crash"]
     {
         assert!(man.contains(part), "{part}");
+    }
+}
+
+#[test]
+fn short_help_fits_one_screen() {
+    let shell = Shell::new();
+    let full = shell.run("--help").out;
+    let listed = full.lines().skip_while(|line| *line != "Simulate:");
+    let listed = listed.take_while(|line| *line != "Options:");
+    let commands: Vec<&str> =
+        listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
+    assert!(commands.contains(&"run") && commands.contains(&"man"), "{full}");
+    for command in iter::once("").chain(commands) {
+        let done = shell.run(&format!("{command} -h"));
+        assert_eq!(done.code, 0, "{command}: {}", done.err);
+        assert!(done.out.lines().count() <= 30, "{}", done.out);
+        assert_fits(&done.out);
+    }
+}
+
+#[test]
+fn duration_shortens_the_default_scenario() {
+    let shell = Shell::new();
+    for preset in ["consul", "tempo", "alertmanager", "docker"] {
+        let done = shell.run(&format!("check --preset {preset} --duration 90s --format json"));
+        assert_eq!(json(&done.out)[0]["duration_ns"], 90_000_000_000_u64, "{}", done.err);
     }
 }
 

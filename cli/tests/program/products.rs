@@ -214,6 +214,34 @@ fn a_group_config_for_a_different_preset_is_an_error() {
 }
 
 #[test]
+fn check_applies_a_configuration() {
+    let shell = shell();
+    let hash =
+        |line| serde_json::from_str::<Value>(&shell.run(line).out).unwrap()[0]["hash"].clone();
+    let configured = hash("check small.yaml --config consul.hcl --format json");
+    assert!(configured.is_string());
+    assert_ne!(configured, hash("check small.yaml --format json"));
+}
+
+#[test]
+fn a_products_own_names_change_the_pool_that_they_name() {
+    let shell = shell();
+    for (line, code) in [
+        ("--preset consul --set gossip_lan.gossip_nodes=7", 0),
+        ("--preset consul --set gossip_wan.gossip_nodes=7", 2),
+        ("--preset consul-wan --set gossip_lan.gossip_nodes=7", 2),
+        ("consul.hcl --pool wan --set gossip_wan.gossip_nodes=7", 0),
+    ] {
+        let done = shell.run(&format!("export {line}"));
+        assert_eq!(done.code, code, "{line}: {}", done.err);
+        assert_eq!(done.out.contains("= 7"), code == 0, "{line}: {}", done.out);
+    }
+    // This value is dskit's default, but not Tempo's.
+    let tempo = shell.run("export --preset tempo --set retransmit_factor=4").out;
+    assert!(tempo.contains("retransmit_factor: 4") && !tempo.contains("gossip_nodes"), "{tempo}");
+}
+
+#[test]
 fn config_files_are_distinguished_from_scenarios() {
     let shell = shell();
     let flags = "[--cluster.peer=b:9094, --cluster.gossip-interval=1s]";
@@ -223,7 +251,11 @@ fn config_files_are_distinguished_from_scenarios() {
     for (file, product) in
         [("consul.hcl", "consul"), ("consul.d", "consul"), ("compose.yml", "alertmanager")]
     {
-        let refused = shell.run(&format!("run {file}"));
+        let [alone, option] = ["", "--config"]
+            .map(|flag| shell.run(&format!("run {flag} {file} --nodes 3 --seed 1 --duration 1m")));
+        assert_eq!((alone.code, &alone.out), (0, &option.out), "{}", alone.err);
+        assert_eq!(shell.run(&format!("run {file} --preset consul")).code, 2);
+        let refused = shell.run(&format!("run small.yaml {file}"));
         let wanted = format!("`{file}` is a configuration for {product}, not a scenario");
         assert!(refused.code == 2 && refused.err.contains(&wanted), "{}", refused.err);
         let with = "--with probe_interval=2s --nodes 3 --seeds 8 --conditions normal";

@@ -38,7 +38,7 @@ Examples:
   wavetank sweep my.yaml --vary nodes=100..500:100 --vary network.loss=0%,2% \\
       --metric detection.all:p99 --seeds 20 -o sweep
   wavetank sweep my.yaml --vary preset=memberlist-lan,memberlist-wan
-  wavetank sweep --config consul.hcl --vary nodes=500,1000,3000
+  wavetank sweep consul.hcl --vary nodes=500,1000,3000
 
 Sharding across machines (see docs/how-to/sweeps.md):
   wavetank sweep my.yaml --vary ... --shard 0/4 -o shard-0
@@ -53,7 +53,7 @@ Exit codes:
   130  Interrupted")]
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     /// Key to vary and its values, such as RetransmitMult=2,4, nodes=64,128 or
     /// network.loss=0%..5%:1% (repeatable). `preset` is short for `cluster.preset`
     #[arg(long, value_name = "KEY=V1,V2,...", required = true, value_parser = Knob::parse_list)]
@@ -63,7 +63,7 @@ pub struct Args {
     #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Statistic::parse)]
     statistics: Vec<Statistic>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     /// Write results to this directory, reusing any runs already in it
     #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,

@@ -61,8 +61,8 @@ cost. To resume a search, rerun it with the same --out.
 
 Examples:
   wavetank tune --preset consul-lan --nodes 500 --loss 1%
-  wavetank tune --config consul.hcl --nodes 500 --vary gossip_interval
-  wavetank tune --config consul.hcl --nodes 500 \\
+  wavetank tune consul.hcl --nodes 500 --vary gossip_interval
+  wavetank tune consul.hcl --nodes 500 \\
       --require 'detection.all: p95 < 10s'
   wavetank tune my.yaml --vary gossip_interval=100ms..1s \\
       --goal dissemination.t100:med --out tuned
@@ -75,7 +75,7 @@ Exit codes:
   130  Interrupted")]
 pub struct Args {
     #[arg(help = args::SCENARIO)]
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     /// Metric to minimize, such as bandwidth.node:avg or detection.all:p99 (maximized if higher is
     /// better); repeat for up to three options
     #[arg(long, value_name = "METRIC[:AGG]", value_parser = goal)]
@@ -88,7 +88,7 @@ pub struct Args {
     #[arg(long, value_name = "KEY=LO..HI", value_parser = Knob::parse)]
     widen: Vec<Knob>,
     #[command(flatten)]
-    source: Source,
+    pub(super) source: Source,
     #[command(flatten)]
     conditions: ConditionOptions,
     /// Largest factor by which an option may worsen a scorecard metric in any condition, or `off`
@@ -105,8 +105,8 @@ pub struct Args {
     /// runs that takes [default: 0.0001, or the bound that 3,000 runs can show]
     #[arg(long, value_name = "RATE", value_parser = rate)]
     fp_rate: Option<f64>,
-    /// Write runs, reports, plots and the configuration to this directory, reusing any runs already
-    /// there
+    /// Write results to this directory: runs, reports, plots and the configuration. Runs already
+    /// there are reused
     #[arg(short, long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Also write plots as PNG (requires --out)

@@ -68,7 +68,7 @@ fn starter(name: &str, preset: &str, nodes: u32) -> String {
     let bound = detection_bound(preset, nodes);
     let duration = bound + 20;
     let config = if preset == "tempo" {
-        "# With Tempo's defaults, a crashed instance fails writes and stays in the ring.\n  \
+        "# By default, a crashed instance fails writes and stays in the ring.\n  \
          config: {replication_factor: 3, auto_forget: 10m}"
     } else if presets::get(preset).is_some_and(|preset| preset.family() == "dskit") {
         "# Without auto_forget, a crashed instance stays in the ring.\n  config: {auto_forget: 10m}"

@@ -100,7 +100,7 @@ impl Report {
     }
 
     /// Renders the HTML report with the given plots and an optional replay. The page embeds the
-    /// report as JSON, without the curves and view histories that the plots already show.
+    /// report as JSON, without its curves and view histories.
     pub fn html(&self, plots: &[Plot], plan_facts: &PlanFacts, replay: Option<&Replay>) -> String {
         let mut report = self.clone();
         report.curves = OrderedMap::default();

@@ -63,7 +63,7 @@ pub(crate) fn render(
     let replay = run.and_then(|(.., replay)| replay);
     let incident = run.and_then(|(_, report, plan_facts, _)| Incident::new(report, plan_facts));
     // Without an incident, one plot goes next to the summary, unless a wide table needs the room.
-    let is_wide = |block: &Block| matches!(block, Block::Table(table) if table.head.len() > 4);
+    let is_wide = |block: &Block| matches!(block, Block::Table(table) if table.head.len() > 5);
     let summary = document.sections.iter().filter(|section| is_summary(section));
     let has_room = run.is_some() || !summary.clone().flat_map(|s| &s.blocks).any(is_wide);
     let (mut shown, mut folded): (Vec<_>, Vec<_>) = plots.iter().partition(|p| !p.is_diagnostic);

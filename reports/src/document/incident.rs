@@ -92,7 +92,12 @@ impl Incident {
             lanes.push(Lane::new("problem", &metric_label(kind.metric), note, periods.collect()));
         }
         lanes.extend(OUTAGES.iter().filter_map(|metric| samples("outage", run, metric)));
-        lanes.extend(REACTIONS.iter().filter_map(|metric| samples("reaction", run, metric)));
+        for lane in REACTIONS.iter().filter_map(|metric| samples("reaction", run, metric)) {
+            // A reaction that lasts as long as a problem adds nothing.
+            if lanes.iter().all(|other| other.periods != lane.periods) {
+                lanes.push(lane);
+            }
+        }
 
         let (axis, unit) = axis(&lanes, run.simulated_ns);
         let place = |at: f64| (axis.share(at) * 1000.0).round() / 10.0;
@@ -143,7 +148,7 @@ fn samples(kind: &'static str, run: &Run, metric: &'static Metric) -> Option<Lan
     };
     let note = match all.iter().map(rank).max()? {
         (true, elapsed) if kind == "outage" => Value::Over(elapsed).text(true),
-        (true, _) => "did not end".to_owned(),
+        (true, _) => Value::Unfinished.text(true),
         (false, longest) => up_to(longest, all.len() > 1),
     };
     let periods = all.iter().map(|&(from, length)| (from, length.map(|l| from.saturating_add(l))));

@@ -69,7 +69,7 @@ impl Curves {
             |time, reached: f64| panel.at(libm::log(time), libm::log((1.0 - reached).max(0.0)));
         draw(&mut sheet, &curves, has_bands, end, at);
 
-        let caption = "A plateau in the lower panel shows nodes that gossip missed and that wait for a \
+        let caption = "A long plateau in the lower panel shows nodes that gossip missed and that wait for a \
                    push/pull sync. A line that never drops to the bottom shows nodes that were \
                    never reached.";
         Plot::new("dissemination".to_owned(), title, caption, sheet)

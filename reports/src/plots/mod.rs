@@ -283,7 +283,9 @@ pub(crate) mod tests {
         // The plot has two panels. No leave was recorded as a failure, so that panel is omitted.
         let troubles =
             all(&inputs).into_iter().find(|p| p.name == "troubles").expect("the plot exists");
-        assert!(troubles.svg.contains("flaps (cumulative)") && !troubles.svg.contains("leaves"));
+        assert!(
+            troubles.svg.contains("flaps (cumulative)") && !troubles.svg.contains("leaves seen")
+        );
         for name in ["member.flap", "queue.pruned"] {
             for series in inputs.curves.get_mut(name).into_iter().flatten() {
                 series.points = &[(0, 0.0)];

@@ -3,19 +3,16 @@
 use clap::builder::PossibleValuesParser;
 use wavetank::{
     Plan, Scenario,
-    conditions::{self, Condition, Finding, Grade, Results, Status},
+    conditions::{self, Condition, Results},
     reports::{
         self,
-        document::{Cell, Table},
+        document::{Block, Table},
         terminal::{TextPage, style},
         units::plural,
     },
 };
 
 use crate::{exit::Failure, screen::Screen};
-
-/// The most costs or benefits that are named below the table.
-const MAX_COSTS: usize = 3;
 
 /// Options that choose and print conditions.
 #[derive(clap::Args, Debug)]
@@ -64,63 +61,17 @@ pub fn file(base: &Scenario, condition: &Condition, first_seed: u64) -> Result<S
     Ok(base.clone().under(condition).seeds(seeds).check()?.resolved())
 }
 
-/// Returns the table of results below rows of settings, each a name and one value per column.
-pub fn table(results: &Results, names: &[&str], settings: Vec<Vec<String>>, all: bool) -> Table {
-    let mut table = results.table(names, all);
-    let row = |(i, cells): (usize, Vec<String>)| {
-        let heading = if i == 0 { "Settings" } else { "" };
-        [heading.to_owned()].into_iter().chain(cells).map(Cell::from).collect()
-    };
-    table.rows.splice(..0, settings.into_iter().enumerate().map(row));
-    table
-}
-
-/// Adds a table and its legend to a page.
+/// Adds a table of results and the legend of its marks to a page.
 pub fn add_table(page: &mut TextPage, table: &Table, limit: f64) {
-    page.line("");
-    if !table.rows.is_empty() {
-        page.out += &reports::conditions::text(table, page.width, page.color);
-        for note in Results::legend(table, limit) {
-            page.paragraph(2, style::FAINT, &note);
-        }
-    }
+    page.sections(table);
+    page.paragraph(2, style::FAINT, &Results::legend(table, limit));
 }
 
-/// Adds a list of costs or benefits to a page.
-pub fn add_list(page: &mut TextPage, items: &[String]) {
-    for item in items {
-        page.paragraph(2, style::NONE, &format!("- {item}"));
-    }
-}
-
-/// Describes the worst costs of an alternative. If it fails the guard, these are the reasons, from
-/// different conditions where possible.
-pub fn costs(results: &Results, alternative: usize) -> Vec<String> {
-    let mut all = results.costs(alternative);
-    let fails = results.status(alternative) == Status::Failed;
-    all.retain(|cost| !fails || cost.effect.grade == Grade::Excessive);
-    let mut named: Vec<Finding<'_>> = Vec::new();
-    for is_first_pass in [fails, false] {
-        for cost in &all {
-            let is_repeated = |other: &Finding<'_>| {
-                other.condition.name == cost.condition.name
-                    && (is_first_pass || other.effect.change.values == cost.effect.change.values)
-            };
-            if named.len() < MAX_COSTS && !named.iter().any(is_repeated) {
-                named.push(*cost);
-            }
-        }
-    }
-    // Problems come first, but they must not hide a much worse time.
-    let largest = all.iter().find(|cost| !cost.effect.change.statistic.metric.is_problem());
-    let is_large = |cost: &&Finding<'_>| cost.effect.change.factor() > conditions::MAX_REGRESSION;
-    named.extend(largest.filter(is_large).filter(|cost| !named.contains(cost)));
-    named.iter().map(Finding::describe).collect()
-}
-
-/// Describes the largest benefits of an alternative.
-pub fn benefits(results: &Results, alternative: usize) -> Vec<String> {
-    results.benefits(alternative).iter().take(MAX_COSTS).map(Finding::describe).collect()
+/// Returns a table of results and its notes, for a report.
+pub fn blocks(table: Table, results: &Results, limit: f64) -> Vec<Block> {
+    let units = "Times are medians, counts are totals, and traffic is per node.";
+    let notes = format!("{units} {}", Results::legend(&table, limit));
+    vec![Block::Table(table), Block::Notes(vec![notes, results.tested()])]
 }
 
 /// Returns the size and the packet loss of a cluster, for a heading.

@@ -364,7 +364,7 @@ impl Results {
     /// Returns the line that names what was tested, without a final period.
     pub fn tested(&self) -> String {
         let names: Vec<&str> = self.conditions.iter().map(|condition| condition.name).collect();
-        format!("Tested in {}: {}", plural(names.len(), "condition"), names.join(", "))
+        format!("Conditions: {}", names.join(", "))
     }
 
     fn row(&self, (condition, row): Place) -> &Row {
@@ -442,32 +442,47 @@ impl Results {
     }
 
     /// Returns a table with a row for each metric that changes, or with `all`, for each metric. Its
-    /// columns are the condition, the metric, and the `names` of the baseline and the alternatives.
-    pub fn table(&self, names: &[&str], all: bool) -> Table {
-        let (selected, mut rows) = (self.selected(), Vec::new());
+    /// columns are the section, the metric, the `names` of the baseline and the alternatives, and
+    /// the metric's key. The sections are the settings, the problems that get worse, and then the
+    /// conditions.
+    pub fn table(&self, names: &[&str], settings: Vec<Vec<String>>, all: bool) -> Table {
+        let line = |place: Place, suffix: String| {
+            let row = self.row(place);
+            let baseline = scorecard::format(&row.statistic, row.baseline);
+            let baseline = Cell::number(baseline, row.baseline.unwrap_or(f64::INFINITY));
+            let start = [(label(&row.statistic) + &suffix).into(), baseline].into_iter();
+            let key = row.statistic.metric.name.into();
+            start.chain(row.effects.iter().map(Effect::cell)).chain([key]).collect()
+        };
+        let head = names.iter().map(|name| format!(">{name}"));
+        let head = [String::new(), "metric".to_owned()].into_iter().chain(head);
+        let mut table =
+            Table { head: head.chain(["key".to_owned()]).collect(), ..Table::default() };
+        let setting =
+            |row: Vec<String>| row.into_iter().chain([String::new()]).map(Cell::from).collect();
+        table.add_section("Settings", settings.into_iter().map(setting));
+        let (mut problems, others): (Vec<Place>, Vec<Place>) =
+            self.selected().into_iter().partition(|&place| {
+                let row = self.row(place);
+                !all && row.statistic.metric.is_problem() && row.effects.iter().any(Effect::is_cost)
+            });
+        problems.sort_by_key(|&p| Reverse(self.row(p).effects.iter().map(Effect::severity).max()));
+        let place = |(c, _): Place| match self.conditions.len() {
+            1 => String::new(),
+            _ => format!(" ({})", self.conditions[c].name),
+        };
+        table.add_section("Problems", problems.into_iter().map(|p| line(p, place(p))));
         for (c, condition) in self.conditions.iter().enumerate() {
-            let first = rows.len();
-            let shown = condition.rows.iter().enumerate();
-            for (_, row) in shown.filter(|(r, _)| all || selected.contains(&(c, *r))) {
-                let baseline = scorecard::format(&row.statistic, row.baseline);
-                let baseline = Cell::number(baseline, row.baseline.unwrap_or(f64::INFINITY));
-                let values: Vec<Cell> =
-                    [baseline].into_iter().chain(row.effects.iter().map(Effect::cell)).collect();
-                let heading = format!("{} ({})", condition.label, plural(condition.runs, "run"));
-                let heading = if rows.len() == first { heading } else { String::new() };
-                rows.push([vec![heading.into(), label(&row.statistic).into()], values].concat());
-            }
+            let places = (0..condition.rows.len()).map(|r| (c, r));
+            let rows = places.filter(|p| all || others.contains(p)).map(|p| line(p, String::new()));
+            let title = format!("{} ({})", condition.label, plural(condition.runs, "run"));
+            table.add_section(&title, rows);
         }
-        let head = ["Condition", "Metric"].map(str::to_owned).into_iter();
-        Table {
-            head: head.chain(names.iter().map(|name| format!(">{name}"))).collect(),
-            rows,
-            more: 0,
-        }
+        table
     }
 
-    /// Returns the notes that explain a table and its marks, given the limit of the guard.
-    pub fn legend(table: &Table, limit: f64) -> Vec<String> {
+    /// Explains the marks that a table uses, given the limit of the guard. May be empty.
+    pub fn legend(table: &Table, limit: f64) -> String {
         let has = |mark| table.rows.iter().flatten().any(|cell| cell.text.ends_with(mark));
         let marks = [
             (" ✗", format!("over {limit}x worse, or a new problem")),
@@ -476,9 +491,7 @@ impl Results {
         ];
         let used = marks.iter().filter(|(mark, _)| has(*mark));
         let used = used.map(|(mark, text)| format!("{}: {text}.", mark.trim()));
-        let used = used.collect::<Vec<_>>().join(" ");
-        let units = "Times are medians, counts are totals, and traffic is per node.".to_owned();
-        [units, used].into_iter().filter(|note| !note.is_empty()).collect()
+        used.collect::<Vec<_>>().join(" ")
     }
 
     /// Renders the first alternative as CSV, with one row per condition and metric.
@@ -538,27 +551,6 @@ impl Grade {
             Self::Excessive => "excessive",
         }
     }
-}
-
-/// Renders a table of [`Results::table`] for a terminal, with each condition on a line of its own.
-pub fn text(table: &Table, width: usize, color: bool) -> String {
-    // Headings may be wider than the labels, so their lines are numbered and then replaced.
-    let (mut narrow, mut headings) = (table.clone(), Vec::new());
-    narrow.head.splice(..2, [String::new()]);
-    narrow.rows.clear();
-    for row in &table.rows {
-        if !row[0].text.is_empty() {
-            let number = Cell::from(format!("#{}", headings.len()));
-            narrow.rows.push([vec![number], vec![Cell::default(); row.len() - 2]].concat());
-            headings.push(&row[0].text);
-        }
-        narrow.rows.push(row[1..].to_vec());
-    }
-    let line = |line: &str| {
-        let heading = line.strip_prefix("  #").and_then(|n| headings.get(n.parse::<usize>().ok()?));
-        format!("{}\n", heading.map_or(line, |heading| heading.as_str()))
-    };
-    narrow.text(width, color).lines().map(line).collect()
 }
 
 /// Returns the label of a row, in which a time without a percentile is a median.

@@ -207,6 +207,31 @@ pub fn metric_label(metric: &'static Metric) -> String {
     }
 }
 
+
+/// Returns whether `statistic` needs no row next to `other` if both have the same values.
+pub(crate) fn is_covered_by(statistic: &Statistic, other: &Statistic) -> bool {
+    let [own, others] = [statistic, other].map(|statistic| statistic.metric);
+    if own == others {
+        position(other).is_some_and(|i| position(statistic).is_none_or(|own| i < own))
+            && (position(statistic).is_some() || statistic.counts_events())
+    } else {
+        statistic.aggregate == other.aggregate
+            && ([own, others] == [&metrics::DISSEMINATION_T99, &metrics::DISSEMINATION_T100]
+                || [own, others] == [&metrics::CONVERGENCE, &metrics::DETECTION_ALL])
+    }
+}
+
+/// Returns the facts on which all reports agree, such as `64 nodes` and `1m simulated`.
+pub(crate) fn common_facts(reports: &[&Report]) -> Vec<String> {
+    let fact = |(key, noun): (&str, &str)| {
+        let value = reports.first()?.scenario.facts.get(key)?;
+        let is_common = reports.iter().all(|report| report.scenario.facts.get(key) == Some(value));
+        is_common.then(|| format!("{value} {noun}"))
+    };
+    let facts = [("nodes", "nodes"), ("loss", "packet loss"), ("simulated", "simulated")];
+    facts.into_iter().filter_map(fact).collect()
+}
+
 /// Returns the row label for any metric.
 pub fn label(statistic: &Statistic) -> String {
     match position(statistic) {
@@ -316,8 +341,12 @@ impl Change {
             Some(sides) => sides.map(|[missing, all]| format!("never in {missing} of {all}")),
             None => self.values.map(|value| format(&self.statistic, value)),
         };
-        let grows = (self.factor() > 1.0) != self.statistic.more_is_better();
-        format!("{} ({a} → {b})", comparative(&self.statistic, grows))
+        format!("{} ({a} → {b})", self.name())
+    }
+
+    /// Names the change, as in `slower failure detection`.
+    pub(crate) fn name(&self) -> String {
+        comparative(&self.statistic, (self.factor() > 1.0) != self.statistic.more_is_better())
     }
 }
 

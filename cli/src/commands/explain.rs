@@ -7,7 +7,11 @@ use wavetank::{
     Scenario,
     explain::{self, Breakdown, Problem},
     protocol::Nanos,
-    reports::{explanation, units::plural},
+    reports::{
+        explanation,
+        terminal::{TextPage, Tone},
+        units::plural,
+    },
     scenarios::{CheckedScenario, nearest},
     sim_core::metrics::{ALL_PROBLEMS, metric},
 };
@@ -19,6 +23,7 @@ use crate::{
     interrupt, lookup, progress,
     resources::Resources,
     screen::Screen,
+    shell,
     source::Source,
 };
 
@@ -111,12 +116,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     let problems = select(args, &checked, explain::problems(plan, &report), screen)?;
     let runs = plural(report.runs.len(), "run");
-    if args.format == Format::Text
-        && args.node.is_none()
-        && !problems.is_empty()
-        && report.problems().is_empty()
-    {
-        screen.print(&format!("No problems found in {runs}. Showing symptoms instead.\n\n"))?;
+    if args.node.is_none() && !problems.is_empty() && report.problems().is_empty() {
+        screen.note(&format!("no problems found in {runs}; showing symptoms instead"));
     }
     let (width, color) = (screen.width, screen.color);
     let print = |key, json: &dyn Fn(&str) -> String, text: &dyn Fn() -> String| match args.format {
@@ -126,12 +127,15 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if problems.is_empty() && args.format == Format::Svg {
         return Err(Failure::Runtime("there is no problem to draw".to_owned()));
     } else if problems.is_empty() || args.list {
-        let text = || match problems[..] {
-            [] => {
+        let text = || {
+            let mut page = TextPage::new(width, color);
+            page.header(&[format!("{}: {runs}", plan.name)]);
+            page.out += &explanation::list(&problems, width, color);
+            if problems.is_empty() {
                 let kind = args.problem.as_ref().map(|metric| format!("`{metric}` "));
-                format!("{}: no {}problems in {runs}\n", plan.name, kind.unwrap_or_default())
+                page.conclude(Tone::Plain, &format!("no {}problems", kind.unwrap_or_default()));
             }
-            _ => explanation::list(&problems, width, color),
+            page.out
         };
         print("problems", &|key| explanation::json(key, &problems), &text)?;
     } else if is_breakdown {
@@ -195,13 +199,17 @@ fn explain_first(
         }
     }
     let is_symptom = found.problem.is_symptom;
-    match problems[1..].iter().filter(|p| p.is_symptom == is_symptom && !p.is_routine).count() {
-        0 => Ok(()),
-        more => screen.print(&format!(
-            "\n{}: see --list, and select one with --problem N\n",
-            plural(more, if is_symptom { "more symptom" } else { "more problem" })
-        )),
+    let count = problems.iter().filter(|p| p.is_symptom == is_symptom && !p.is_routine).count();
+    let mut page = TextPage::new(screen.width, screen.color);
+    if count > 1 {
+        let all = plural(count, if is_symptom { "symptom" } else { "problem" });
+        page.conclude(Tone::Plain, &format!("explained the worst of {all}"));
+        let command = shell::command_without(&shell::OUTPUT_OPTIONS);
+        if args.source.command_words(args.scenario.as_deref()).is_some() {
+            page.next(&[command, vec!["--list".to_owned()]].concat());
+        }
     }
+    screen.print(&page.out)
 }
 
 /// Returns the problems that the options select, worst first.

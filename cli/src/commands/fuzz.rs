@@ -7,12 +7,13 @@ use std::{
 
 use wavetank::{
     Options, Plan,
-    fuzz::{self, Check, Counterexample, FuzzProgress, FuzzRequest, FuzzResult},
+    fuzz::{self, Check, Fix, FuzzProgress, FuzzRequest, FuzzResult},
     output_folder::{contains, write_atomically},
     reports::{
-        answers::next_steps::Step,
+        answers::next_steps::quote,
+        document::{Cell, Table},
         format::junit_checks,
-        terminal::{TextPage, style},
+        terminal::{TextPage, Tone, style},
         units::plural,
     },
     scenarios::full_path,
@@ -174,57 +175,71 @@ fn junit(name: &str, result: &FuzzResult, scenario: &str) -> String {
 fn text(plan: &Plan, ignored: usize, result: &FuzzResult, out: &Path, screen: &Screen) -> String {
     let mut page = TextPage::new(screen.width, screen.color);
     let cases = plural(result.cases, "case");
-    let ran = if result.cases == 0 { "no random faults" } else { &cases };
-    page.paragraph(0, style::BOLD, &format!("{}: {ran}, seed {}", plan.name, plan.seed));
-    page.line("");
-    if let Some(failure) = &result.failure {
-        finding(&mut page, failure, result.cases);
-        page.line("");
-    }
-    for (i, check) in result.checks.iter().enumerate() {
-        let (code, text) = match result.problem(i) {
-            Some(_) if result.failure.is_some() => (style::RED, format!("✗ {}", check.name)),
-            Some(problem) => (style::RED, format!("✗ {}: {problem}", check.name)),
-            None if check.has_data() => {
-                (style::NONE, format!("✓ {} ({})", check.name, data(check)))
-            }
-            None => (style::FAINT, format!("· {}: not checked", check.name)),
-        };
-        page.paragraph(2, code, &text);
-    }
-    page.line("");
-    if result.stuck_leaving > 0 && result.failure.is_none() {
-        let text = format!(
-            "Note: a known Serf bug left a running member marked `leaving` in {}. To fail on it, \
-             add --require stuck_leaving:count==0.",
-            plural(result.stuck_leaving, "case")
-        );
-        page.paragraph(0, style::NONE, &text);
-    }
-    if ignored > 0 {
-        let thresholds = plural(ignored, "threshold");
-        let text = format!("Ignored the scenario's {thresholds}. Only `fuzz.thresholds` apply.");
-        page.paragraph(0, style::NONE, &text);
-    }
-    let verdict = if let Some(failure) = &result.failure {
-        next_steps(&mut page, failure, out);
-        let faults = plural(failure.faults.len(), "fault");
-        let text = match result.cases {
-            0 => "FAIL: gossip misses more updates than with the defaults".to_owned(),
-            _ if failure.faults.is_empty() => "FAIL: the scenario fails on its own".to_owned(),
-            case => format!("FAIL: case {case} failed; the minimal scenario has {faults}"),
-        };
-        (style::BOLD_RED, text)
-    } else if result.stopped {
-        (style::BOLD, format!("INTERRUPTED: no failure in {cases}"))
-    } else if !result.passed() {
-        (style::BOLD_RED, format!("FAIL: a check had no data in {cases}"))
-    } else if result.cases == 0 {
-        (style::BOLD_GREEN, "PASS: no failure".to_owned())
-    } else {
-        (style::BOLD_GREEN, format!("PASS: no failure in {cases}"))
+    let ran = match result.cases {
+        0 => "no random faults".to_owned(),
+        _ => format!("{cases} with random faults"),
     };
-    page.paragraph(0, verdict.0, &verdict.1);
+    let nodes = plural(plan.cluster.simulated_slots(), "node");
+    let ignored = (ignored > 0).then(|| {
+        format!(
+            "Ignored the scenario's {}. Only `fuzz.thresholds` apply.",
+            plural(ignored, "threshold")
+        )
+    });
+    page.header(&[
+        format!("{}: {nodes}, {ran}, seed {}", plan.name, plan.seed),
+        ignored.unwrap_or_default(),
+    ]);
+    let list = |title: &str, lines: &[String]| {
+        Table::new(&[title], lines.iter().map(|line| vec![line.as_str().into()]))
+    };
+    if let Some(failure) = &result.failure {
+        page.section(&list("Problem", &failure.finding));
+        page.section(&list("Faults that cause it", &failure.faults));
+    }
+    let checks = result.checks.iter().enumerate().filter_map(|(i, check)| {
+        let (mark, tone, text) = match result.problem(i) {
+            Some(_) if result.failure.is_some() => ("✗", Tone::Bad, String::new()),
+            Some(problem) => ("✗", Tone::Bad, problem),
+            None if check.has_data() => ("✓", Tone::Good, data(check)),
+            None if result.failure.is_some() => return None,
+            None => ("·", Tone::Plain, "not checked".to_owned()),
+        };
+        Some(vec![Cell::new(format!("{mark} {}", check.name), tone), text.into()])
+    });
+    page.section(&Table::new(&["Checks", ""], checks));
+    let note = match &result.failure {
+        Some(failure) => failure.fix.as_ref().map(fix),
+        None => (result.stuck_leaving > 0).then(|| {
+            format!(
+                "Note: a known Serf bug left a running member marked `leaving` in {}. To fail on \
+                 it, add --require stuck_leaving:count==0.",
+                plural(result.stuck_leaving, "case")
+            )
+        }),
+    };
+    if let Some(note) = note {
+        page.line("");
+        page.paragraph(0, style::NONE, &note);
+    }
+    let (tone, verdict) = match (&result.failure, result.cases) {
+        (Some(_), 0) => (Tone::Bad, "gossip misses more updates than with the defaults".to_owned()),
+        (Some(failure), _) if failure.faults.is_empty() => {
+            (Tone::Bad, "the scenario fails without any added fault".to_owned())
+        }
+        (Some(failure), case) => {
+            let faults = plural(failure.faults.len(), "fault");
+            (Tone::Bad, format!("case {case} failed; the minimal scenario has {faults}"))
+        }
+        _ if result.stopped => (Tone::Plain, format!("interrupted: no failure in {cases}")),
+        _ if !result.passed() => (Tone::Bad, format!("a check had no data in {cases}")),
+        (None, 0) => (Tone::Good, "no failure".to_owned()),
+        (None, _) => (Tone::Good, format!("no failure in {cases}")),
+    };
+    page.conclude(tone, &verdict);
+    if result.failure.is_some() {
+        page.next(&["wavetank", "run", &out.display().to_string()].map(str::to_owned));
+    }
     page.out
 }
 
@@ -234,49 +249,14 @@ fn data(check: &Check) -> String {
     cases.into_iter().chain(check.comparison.clone()).collect::<Vec<_>>().join(", ")
 }
 
-/// Adds what is wrong, and the faults that cause it.
-fn finding(page: &mut TextPage, failure: &Counterexample, cases: u64) {
-    for (i, line) in failure.finding.iter().enumerate() {
-        let (indent, code) = if i == 0 { (0, style::BOLD_RED) } else { (2, style::NONE) };
-        page.paragraph(indent, code, line);
-    }
-    if cases == 0 {
-        return;
-    }
-    let faults = plural(failure.faults.len(), "fault");
-    page.line("");
-    if failure.faults.is_empty() {
-        page.line("The scenario fails without any added fault.");
-    } else if failure.original_faults == failure.faults.len() {
-        page.line(&format!("Minimal schedule ({faults}):"));
-    } else {
-        page.line(&format!(
-            "Shrunk from {} to {faults}:",
-            plural(failure.original_faults, "fault")
-        ));
-    }
-    for fault in &failure.faults {
-        page.paragraph(2, style::NONE, &format!("- {fault}"));
-    }
-}
-
-/// Adds the fix, and the commands that show the failure and the fix.
-fn next_steps(page: &mut TextPage, failure: &Counterexample, out: &Path) {
-    let run = ["wavetank", "run", &out.display().to_string()].map(str::to_owned).to_vec();
-    let mut steps = vec![Step { why: "Reproduce:".to_owned(), command: run.clone() }];
-    if let Some(fix) = &failure.fix {
-        page.paragraph(0, style::NONE, &format!("Fix: {}", fix.advice));
-        let options = fix.settings.iter().flat_map(|(path, value)| {
-            let short = path.rsplit('.').next().filter(|short| full_path(short) == *path);
-            ["--set".to_owned(), format!("{}={value}", short.unwrap_or(path))]
-        });
-        let command = run.into_iter().chain(options).collect();
-        let step = Step { why: "Try the fix:".to_owned(), command };
-        steps.extend((!fix.settings.is_empty()).then_some(step));
-    }
-    for step in &steps {
-        for line in page.step(step) {
-            page.line(&line);
-        }
-    }
+/// Describes a fix, with the options that try it.
+fn fix(fix: &Fix) -> String {
+    // A no-break space keeps each option on one line.
+    let options = fix.settings.iter().map(|(path, value)| {
+        let short = path.rsplit('.').next().filter(|short| full_path(short) == *path);
+        format!(" --set\u{a0}{}", quote(&format!("{}={value}", short.unwrap_or(path))))
+    });
+    let options: String = options.collect();
+    let lead = if options.is_empty() { "" } else { " To try it, add" };
+    format!("Fix: {}{lead}{options}", fix.advice)
 }

@@ -12,7 +12,10 @@ use indicatif::ProgressBar;
 use wavetank::{
     Format, RenderOptions, Scenario, heap,
     output_folder::OutputFolder,
-    reports::units::{brief, plural},
+    reports::{
+        terminal::TextPage,
+        units::{brief, plural},
+    },
     scenarios::{
         files::{MAX_FILE_BYTES, read_text},
         idle_text,
@@ -148,12 +151,13 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
             networks.join(", ")
         ));
     }
-    let banner = format!(
-        "Serving {nodes} ({}) for {}. Press Ctrl-C to stop.\nJoin address: {}\n",
-        checked.preset.name,
-        crate::describe::duration(plan.duration),
-        server.address()
-    );
+    let mut banner = TextPage::new(screen.width, screen.color && args.format == Format::Text);
+    let length = crate::describe::duration(plan.duration);
+    banner.header(&[
+        format!("Serving {nodes} ({}) for {length}. Press Ctrl-C to stop.", checked.preset.name),
+        format!("Join address: {}", server.address()),
+    ]);
+    let banner = banner.out;
     // Other formats must be the only output on stdout.
     if args.format == Format::Text {
         screen.print(&banner)?;
@@ -286,14 +290,13 @@ impl<'a> Display<'a> {
             [status.bytes_in - last.bytes_in, status.bytes_out - last.bytes_out].map(|bytes| {
                 brief((bytes as f64 / elapsed.as_secs_f64()).round(), Unit::BytesPerSecond)
             });
-        let pace = match status.lag {
-            lag if lag > HARMLESS_LAG => format!("{} behind", brief(lag as f64, Unit::Nanoseconds)),
-            _ => "keeping up".to_owned(),
-        };
+        let lag = (status.lag > HARMLESS_LAG)
+            .then(|| format!(", {} behind", brief(status.lag as f64, Unit::Nanoseconds)))
+            .unwrap_or_default();
         let (simulated, real) = (brief(status.simulated as f64, Unit::Count), status.real);
         let line = log_line(
             time,
-            &format!("{simulated} simulated, {real} real | {pace} | in {inbound}, out {outbound}"),
+            &format!("{simulated} simulated, {real} real, {inbound} in, {outbound} out{lag}"),
         );
         if self.screen.shows_progress() {
             self.bar.set_message(line);

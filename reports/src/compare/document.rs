@@ -1,6 +1,6 @@
 //! A comparison as a document.
 
-use super::{Comparison, StatisticComparison, screen, words};
+use super::{Comparison, StatisticComparison, words};
 use crate::{
     answers::next_steps::Step,
     document::{Block, Cell, Document, Table, Visibility},
@@ -25,7 +25,7 @@ pub(super) fn build(c: &Comparison) -> Document {
         title: format!("{} vs. {}", words::side(&c.b), words::side(&c.a)),
         tone: c.tone,
         verdict: c.summary.clone(),
-        facts: vec![words::seeds(&c.seeds)],
+        facts: [&c.facts[..], &[words::runs(&c.seeds)]].concat(),
         sections: Vec::new(),
         origin: vec![
             ("wavetank", c.version.clone()),
@@ -35,18 +35,14 @@ pub(super) fn build(c: &Comparison) -> Document {
         file: "compare.json",
     };
     document.add(Visibility::NotInText, "", vec![Block::Notes(c.warnings.clone())]);
-    let scorecard = scorecard::blocks(screen::table(c), &screen::statistics(c));
+    let shown: Vec<_> = c.rows().iter().map(|row| row.spec).chain(c.lost.clone()).collect();
+    let scorecard = scorecard::blocks(c.table(), &shown);
     document.add(Visibility::NotInText, scorecard::TITLE, scorecard);
     let conditions = c.conditions.iter().map(|j| {
         vec![Cell::passed(Some(j.passed)), j.condition.as_str().into(), j.why.as_str().into()]
     });
     let conditions = Table::new(&["", "regression check", "reason"], conditions);
-    let thresholds = c.thresholds.iter().map(|t| {
-        let name = format!("{}: {}", t.metric, t.expression);
-        vec![name.into(), Cell::passed(Some(t.a)), Cell::passed(Some(t.b))]
-    });
-    let thresholds = Table::new(&["threshold", "A", "B"], thresholds);
-    let judged = vec![Block::Table(conditions), Block::Table(thresholds)];
+    let judged = vec![Block::Table(conditions), Block::Table(c.threshold_table())];
     document.add(Visibility::NotInText, "Thresholds", judged);
     let settings = c.settings.iter().map(|s| {
         let value = |value: &Option<String>| value.as_deref().unwrap_or("(none)").into();

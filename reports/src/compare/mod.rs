@@ -9,7 +9,6 @@ mod document;
 mod forest;
 mod power;
 mod screen;
-mod sentence;
 mod statistics;
 mod table;
 mod test;
@@ -27,7 +26,7 @@ use crate::{
     units::{self, plural},
 };
 
-pub use sentence::{changed_settings, changes};
+pub use screen::changed_settings;
 pub use statistics::{Condition, default_statistics, margin};
 
 /// The schema identifier of the JSON output.
@@ -104,6 +103,9 @@ pub struct Comparison {
     pub thresholds: Vec<SharedThreshold>,
     /// Results of the conditions.
     pub conditions: Vec<ConditionResult>,
+    /// The facts that both sides share, such as `64 nodes`.
+    #[serde(skip)]
+    facts: Vec<String>,
     #[serde(skip)]
     command: Vec<String>,
     #[serde(skip)]
@@ -287,7 +289,7 @@ impl Comparison {
         });
         let mut rows: Vec<StatisticComparison> = rows.collect();
         let named = [scorecard::statistics(&[a, b]), options.statistics.clone()].concat();
-        sentence::select_rows(&mut rows, &named, &a.thresholds);
+        screen::select_rows(&mut rows, &named, &a.thresholds);
         let mut lost = scorecard::statistics(&[a]);
         lost.retain(|statistic| {
             let matters =
@@ -321,6 +323,7 @@ impl Comparison {
             left_out,
             thresholds: shared_thresholds([a, b], &runs),
             conditions,
+            facts: scorecard::common_facts(&[a, b]),
             command: options.command,
             more_seeds_command: options.more_seeds_command,
             lost,
@@ -328,7 +331,7 @@ impl Comparison {
             new_problems: statistics::new_problems(a, b),
             is_unfinished: !(a.unfinished.is_empty() && b.unfinished.is_empty()),
         };
-        (comparison.tone, comparison.summary) = sentence::conclusion(&comparison);
+        (comparison.tone, comparison.summary) = comparison.conclusion();
         comparison
     }
 

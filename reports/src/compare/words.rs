@@ -32,23 +32,14 @@ pub(super) fn side(side: &SideInfo) -> String {
     }
 }
 
-/// Describes the pairing: `paired by seed: 20 seeds (1 to 20)`.
-pub(super) fn seeds(seeds: &Pairing) -> String {
-    let range = match (seeds.first, seeds.last) {
-        (Some(first), Some(last)) if first != last => format!(" ({first} to {last})"),
-        (Some(only), _) => format!(" ({only})"),
-        _ => String::new(),
-    };
-    if seeds.paired {
-        format!("paired by seed: {}{range}", plural(seeds.a, "seed"))
-    } else {
-        format!("not paired: {} runs of A, {} of B", seeds.a, seeds.b)
-    }
-}
-
-/// Describes the sample size: `20 seeds`.
+/// Describes the sample: `20 runs each`, or `20 runs each (seeds 5 to 24)`.
 pub(super) fn runs(seeds: &Pairing) -> String {
-    if seeds.paired { plural(seeds.a, "seed") } else { format!("{} and {} runs", seeds.a, seeds.b) }
+    let runs = plural(seeds.a, "run");
+    match (seeds.first, seeds.last) {
+        _ if !seeds.paired => format!("{runs} of A and {} of B", seeds.b),
+        (Some(first @ (0 | 2..)), Some(last)) => format!("{runs} each (seeds {first} to {last})"),
+        _ => format!("{runs} each"),
+    }
 }
 
 /// A side's value. `None` means "never".
@@ -110,7 +101,7 @@ pub(super) fn verdict(verdict: Verdict) -> (&'static str, &'static str, Tone) {
     match verdict {
         Verdict::Better => ("✓", "better", Tone::Good),
         Verdict::Worse => ("✗", "worse", Tone::Bad),
-        Verdict::None => ("·", "no diff.", Tone::Plain),
+        Verdict::None => ("·", "no clear change", Tone::Plain),
         Verdict::Equal => ("=", "equal", Tone::Plain),
     }
 }

@@ -100,6 +100,13 @@ impl Table {
         Self { head, rows: rows.into_iter().collect(), more: 0 }
     }
 
+    /// Adds rows to a table whose first column holds the titles of its sections.
+    pub fn add_section(&mut self, title: &str, rows: impl IntoIterator<Item = Vec<Cell>>) {
+        for (i, row) in rows.into_iter().enumerate() {
+            self.rows.push([vec![if i == 0 { title } else { "" }.into()], row].concat());
+        }
+    }
+
     /// Truncates the table to `rows` rows.
     #[must_use]
     pub fn at_most(mut self, rows: usize) -> Self {

@@ -8,16 +8,10 @@ use crate::{
     answers::document::abbreviated_names,
     compare::Verdict,
     document::{Cell, Table},
-    terminal::{
-        TextPage, Tone, clip,
-        lines::{columns, pad, without_controls},
-        style, wrap,
-    },
+    terminal::{TextPage, Tone, style},
     units::{brief, plural, time},
 };
 
-/// The widest node name in a chain.
-const NAME_WIDTH: usize = 20;
 /// The number of rows in a list, which its kinds share. Every kind gets at least one.
 const LISTED: usize = 20;
 
@@ -50,7 +44,7 @@ impl Problem {
 pub fn list(problems: &[Problem], width: usize, color: bool) -> String {
     let mut page = TextPage::new(width, color);
     let mut omitted = problems.len();
-    for (title, is_symptom) in [("problem", false), ("symptom", true)] {
+    for (title, is_symptom) in [("Problems", false), ("Symptoms", true)] {
         let mut kinds: IndexMap<&str, Vec<(usize, &Problem)>> = IndexMap::new();
         for (number, problem) in (1..).zip(problems).filter(|(_, p)| p.is_symptom == is_symptom) {
             kinds.entry(problem.kind).or_default().push((number, problem));
@@ -65,18 +59,10 @@ pub fn list(problems: &[Problem], width: usize, color: bool) -> String {
             let cells = [number.to_string(), seed.to_string(), (*kind).to_owned(), subject.clone()];
             cells.into_iter().chain([problem.period()]).map(Cell::from).collect()
         });
-        if !shown.is_empty() {
-            page.out += if is_first { "" } else { "\n" };
-            let table = Table::new(&["#", "seed", title, "about", "time"], rows);
-            page.out += &table.text(page.width, color);
-        }
+        page.section(&Table::new(&[title, "seed", "kind", "about", "time"], rows));
     }
     if omitted > 0 {
-        page.paragraph(
-            2,
-            style::FAINT,
-            &format!("{omitted} more. Use `--format json` for the full list."),
-        );
+        page.paragraph(2, style::FAINT, &format!("{omitted} more: --format json"));
     }
     page.out
 }
@@ -87,37 +73,25 @@ impl Explanation {
         let mut page = TextPage::new(width, color);
         let Self { scenario, problem, cause, chain, .. } = self;
         let title = format!("{scenario}, seed {}: {}", problem.seed, problem.describe());
-        page.paragraph(0, style::NONE, &title);
-        if let Some(check) = &problem.check {
+        let check = problem.check.iter().flat_map(|check| {
             let nodes = Some(abbreviated_names(&problem.observers, check.nodes));
-            let facts = [
+            [
                 ("Reason", Some(check.reason.to_owned()).filter(|_| check.reason != cause.name)),
                 ("Nodes", nodes.filter(|nodes| !nodes.is_empty())),
                 ("Deadline", (check.deadline_ns > 0).then(|| time(check.deadline_ns))),
                 ("Traced through", check.symptom.as_deref().map(Problem::describe)),
-            ];
-            let facts = facts
-                .iter()
-                .filter_map(|(name, text)| Some(format!("{name}: {}.", text.as_ref()?)));
-            page.paragraph(0, style::NONE, &facts.collect::<Vec<_>>().join(" "));
-        }
+            ]
+        });
+        let facts = check.filter_map(|(name, text)| Some(format!("{name}: {}.", text?)));
+        page.header(&[title, facts.collect::<Vec<_>>().join(" ")]);
         page.line("");
         page.paragraph(0, style::BOLD, &format!("Cause: {}. {}.", cause.name, cause.sentence));
-        if !chain.is_empty() {
-            page.heading("Events");
-        }
-        let name = |node: &str| clip(&without_controls(node), NAME_WIDTH.min(page.width / 4));
-        let names: Vec<String> = chain.iter().map(|step| name(&step.node)).collect();
-        let name_width = names.iter().map(|name| columns(name)).max().unwrap_or(0);
-        let time_width = chain.last().map_or(0, |step| timestamp(step.time_ns).len());
-        for (step, name) in chain.iter().zip(names) {
-            let mut lead =
-                format!("  {:>time_width$}  {}  ", timestamp(step.time_ns), pad(&name, name_width));
-            let indent = columns(&lead);
-            for line in wrap(&without_controls(&step.text), page.width.saturating_sub(indent)) {
-                page.line(&(std::mem::replace(&mut lead, " ".repeat(indent)) + &line));
-            }
-        }
+        let digits = chain.last().map_or(0, |step| timestamp(step.time_ns).len());
+        let rows = chain.iter().map(|step| {
+            let time = format!("{:>digits$}", timestamp(step.time_ns));
+            vec![time.into(), step.node.as_str().into(), step.text.as_str().into()]
+        });
+        page.section(&Table::new(&["Events", "", ""], rows));
         page.out
     }
 }
@@ -143,7 +117,7 @@ impl Remedies {
             let (tone, remark) = match change.verdict {
                 Verdict::Better => (Tone::Good, ""),
                 Verdict::Worse => (Tone::Bad, ", worse"),
-                Verdict::None => (Tone::Plain, ", not significant"),
+                Verdict::None => (Tone::Plain, ", no clear change"),
                 Verdict::Equal => (Tone::Plain, ", no effect"),
             };
             let (mark, settings) = (tone.mark().0, change.settings.join(" "));
@@ -153,9 +127,7 @@ impl Remedies {
                 &format!("{mark} {settings}: {}{remark}", change.effect),
             );
             if let (Some(largest), Tone::Good) = (change.costs.first(), tone) {
-                let more = Some(change.costs.len() - 1).filter(|more| *more > 0);
-                let more = more.map(|more| format!(" and {more} more")).unwrap_or_default();
-                page.paragraph(4, style::FAINT, &format!("Cost: {largest}{more}"));
+                page.paragraph(4, style::FAINT, &format!("Worst cost: {largest}"));
             }
         }
         for note in self.not_measured.iter().chain(&untested) {
@@ -169,11 +141,7 @@ impl Breakdown {
     /// Renders the causes of each kind of problem.
     pub fn text(&self, width: usize, color: bool) -> String {
         let mut page = TextPage::new(width, color);
-        page.paragraph(
-            0,
-            style::NONE,
-            &format!("{}: {}", self.scenario, plural(self.runs, "seed")),
-        );
+        page.header(&[format!("{}: {}", self.scenario, plural(self.runs, "run"))]);
         for kind in &self.kinds {
             let sample = Some(kind.explained).filter(|explained| *explained < kind.problems);
             let sample = sample.map(|n| format!(", from a sample of {n}")).unwrap_or_default();

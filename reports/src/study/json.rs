@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::{
-    SCHEMA, sentence,
+    SCHEMA,
     summary::{PointStatistic, StudySummary},
 };
 use crate::{
@@ -72,7 +72,7 @@ pub(super) fn root<'a>(summary: &'a StudySummary<'a>) -> Root<'a> {
             unit: units::name(statistic.unit()),
             better: if statistic.more_is_better() { "higher" } else { "lower" },
             help: statistic.metric.help,
-            best: &summary.best[i].points,
+            best: &summary.best[i],
         };
         (statistic.to_string(), info)
     };
@@ -80,7 +80,7 @@ pub(super) fn root<'a>(summary: &'a StudySummary<'a>) -> Root<'a> {
         schema: SCHEMA,
         version: study.points.first().map_or("", |p| p.report.version.as_str()),
         title: &study.title,
-        summary: sentence::write(summary).1,
+        summary: summary.conclusion().1,
         keys: &study.keys,
         statistics: study.statistics.iter().enumerate().map(info).collect(),
         points: (0..study.points.len()).map(|i| point(summary, i)).collect(),

@@ -8,7 +8,6 @@ mod document;
 mod json;
 mod plots;
 mod screen;
-mod sentence;
 mod summary;
 mod words;
 
@@ -64,7 +63,7 @@ impl Study {
         if options.full {
             text.document(&document::build(&summary));
         }
-        screen::write(&mut text, &summary, options);
+        summary.write(&mut text, options);
         sanitize(&text.out, options.color).into_owned()
     }
 

@@ -1,94 +1,236 @@
-//! Renders a sweep for a terminal: the points, failing thresholds and the summary.
+//! The summary of a sweep: one column per combination of settings, and the conclusion.
 
-use super::{document, sentence, summary::StudySummary};
+use wavetank_sim_core::metrics;
+
+use super::summary::StudySummary;
 use crate::{
     document::{Cell, Table},
     format::RenderOptions,
+    report::{Report, Statistic, ThresholdVerdict},
     scorecard,
-    terminal::{
-        TextPage,
-        lines::{clip, without_controls},
-        style,
-    },
+    terminal::{TextPage, Tone, style},
     units::plural,
 };
 
-/// Maximum width of a value that names a point.
-const MAX_VALUE_WIDTH: usize = 20;
-
-/// The maximum number of points in the summary table.
+/// The maximum number of combinations in the summary table.
 const MAX_POINTS: usize = 16;
+/// The maximum length of the settings that the conclusion names.
+const MAX_SETTINGS_CHARS: usize = 48;
 
-pub(super) fn write(page: &mut TextPage, summary: &StudySummary<'_>, options: &RenderOptions) {
-    let study = summary.study;
-    let title = [study.title.clone(), plural(study.points.len(), "point"), summary.seeds()];
-    let (tone, verdict) = sentence::write(summary);
-    let mut end = TextPage::new(options.width, options.color);
-    thresholds(&mut end, summary);
-    end.line("");
-    if !options.full {
-        let pictures = options.pictures("sweep.html");
-        let has_failures = study.points.iter().any(|point| point.passed == Some(false));
-        let has_passes = study.points.iter().any(|point| point.passed == Some(true));
-        let best = match (summary.has_marks(), has_failures && has_passes) {
-            (true, true) => "* = best that passes. ",
-            (true, false) => "* = best. ",
-            (false, _) => "",
+impl StudySummary<'_> {
+    /// Adds the summary to a page.
+    pub fn write(&self, page: &mut TextPage, options: &RenderOptions) {
+        let (study, shown) = (self.study, self.shown_points());
+        page.header(&[format!("{}: {}", study.title, self.facts().join(", "))]);
+        page.sections(&self.table(&shown));
+        let notes = self.notes(study.points.len() - shown.len());
+        if !notes.is_empty() {
+            page.line("");
+        }
+        notes.iter().for_each(|note| page.paragraph(0, style::NONE, note));
+        let (tone, verdict) = self.conclusion();
+        page.conclude(tone, &verdict);
+        page.report_file(options.folder.as_deref(), "sweep.html");
+    }
+
+    /// Returns what was simulated, such as `64 nodes` and `20 runs per combination`.
+    pub fn facts(&self) -> Vec<String> {
+        let reports: Vec<&Report> = self.study.points.iter().map(|point| &point.report).collect();
+        let counts = || reports.iter().map(|report| report.runs.len());
+        let (least, most) = (counts().min().unwrap_or(0), counts().max().unwrap_or(0));
+        let from = if least == most { String::new() } else { format!("{least} to ") };
+        let runs = format!("{from}{} per combination", plural(most, "run"));
+        [scorecard::common_facts(&reports), vec![runs]].concat()
+    }
+
+    /// Returns the columns of the table. A large sweep shows the worst and the best combination for
+    /// each metric, and then the first ones.
+    pub fn shown_points(&self) -> Vec<usize> {
+        let all = 0..self.study.points.len();
+        let extremes = self.study.statistics.iter().enumerate().flat_map(|(i, statistic)| {
+            let costs = all.clone().filter_map(|point| {
+                Some((statistic.objective(self.results[point][i].value?), point))
+            });
+            let worst = costs.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, point)| point);
+            worst.into_iter().chain(self.best[i].first().copied())
+        });
+        let mut shown = Vec::new();
+        for point in extremes.chain(all.clone()) {
+            if shown.len() < MAX_POINTS && !shown.contains(&point) {
+                shown.push(point);
+            }
+        }
+        shown.sort_unstable();
+        shown
+    }
+
+    /// Returns the summary table, whose first column holds the titles of its sections.
+    pub fn table(&self, shown: &[usize]) -> Table {
+        let study = self.study;
+        let line = |label: String, cell: &dyn Fn(usize) -> Cell, key: &str| -> Vec<Cell> {
+            let cells = shown.iter().map(|&point| cell(point));
+            [label.into()].into_iter().chain(cells).chain([key.into()]).collect()
         };
-        end.paragraph(0, style::FAINT, &format!("{best}All metrics: --full. Report: {pictures}"));
-    }
-    end.verdict(tone, &verdict);
-    page.paragraph(0, style::BOLD, &title.join(" · "));
-    if !options.full {
-        page.line("");
-        let (table, more) = table(summary);
-        page.out += &table.text(page.width, page.color);
-        if more > 0 {
-            page.line(&format!("  and {}", plural(more, "more point")));
+        let columns: Vec<&str> = shown.iter().map(|_| ">").collect();
+        let mut table = Table::new(&[&["", ""], &columns[..], &["key"]].concat(), []);
+        let settings = self.keys.iter().enumerate().map(|(i, key)| {
+            line(key.clone(), &|point| study.points[point].values[i].as_str().into(), "")
+        });
+        table.add_section("Settings", settings);
+
+        let text = |point: usize, i: usize| {
+            scorecard::format(&study.statistics[i], self.results[point][i].value)
+        };
+        let (mut problems, mut results) = (Vec::new(), Vec::new());
+        for (i, statistic) in study.statistics.iter().enumerate() {
+            let metric = statistic.metric;
+            let occurs = |point: usize| {
+                metric.is_problem() && study.points[point].report.occurrences(metric) > 0
+            };
+            let cell = |point| match text(point, i) {
+                text if occurs(point) => Cell::new(format!("✗ {text}"), Tone::Bad),
+                text => Cell {
+                    value: self.results[point][i].value.map(|v| v.min(f64::MAX)),
+                    ..text.into()
+                },
+            };
+            let repeats = |(j, other)| {
+                scorecard::is_covered_by(statistic, other)
+                    && self.results.iter().zip(0..).all(|(found, point)| {
+                        text(point, i) == text(point, j)
+                            || [i, j].iter().all(|&k| found[k].value == Some(0.0))
+                    })
+            };
+            let is_main = scorecard::position(statistic).is_some();
+            let is_nothing = is_main
+                && statistic.counts_events()
+                && metric != &metrics::FALSE_POSITIVES
+                && self.results.iter().all(|found| found[i].value == Some(0.0));
+            // The row of a threshold has the same values.
+            let is_limited = !is_main && !self.limits(statistic).is_empty();
+            let row = line(scorecard::label(statistic), &cell, metric.name);
+            if (0..study.points.len()).any(occurs)
+                && (is_main || !is_limited || *statistic == Statistic::default_for(metric))
+            {
+                problems.push(row);
+            } else if !(is_nothing
+                || is_limited
+                || study.statistics.iter().enumerate().any(repeats))
+            {
+                results.push(row);
+            }
         }
-        if let Some(note) = scorecard::not_measured(&study.statistics) {
-            page.paragraph(2, style::FAINT, &note);
+        for (label, applies) in [
+            ("Unfinished runs", is_unfinished as fn(&Report) -> bool),
+            ("Skipped events", skips_events),
+        ] {
+            let cell =
+                |point: usize| Cell::passed(applies(&study.points[point].report).then_some(false));
+            if study.points.iter().any(|point| applies(&point.report)) {
+                problems.push(line(label.to_owned(), &cell, ""));
+            }
+        }
+        table.add_section("Problems", problems);
+        table.add_section("Results", results);
+
+        let mut names: Vec<String> = Vec::new();
+        for (_, verdict) in self.verdicts() {
+            names.extend(Some(name(verdict)).filter(|name| !names.contains(name)));
+        }
+        let thresholds = names.into_iter().map(|wanted| {
+            let cell = |point: usize| {
+                let report = &study.points[point].report;
+                let verdict = report.thresholds.iter().find(|verdict| name(verdict) == wanted)?;
+                let statistic = Statistic::from(&verdict.threshold()?);
+                let value = scorecard::format(&statistic, statistic.value(report));
+                let mark = Cell::passed(Some(verdict.passed));
+                Some(Cell::new(format!("{} {value}", mark.text), mark.tone))
+            };
+            line(wanted.clone(), &|point| cell(point).unwrap_or_default(), "")
+        });
+        table.add_section("Thresholds", thresholds);
+        table
+    }
+
+    fn verdicts(&self) -> impl Iterator<Item = (&Report, &ThresholdVerdict)> {
+        let reports = self.study.points.iter().map(|point| &point.report);
+        reports.flat_map(|report| report.thresholds.iter().map(move |verdict| (report, verdict)))
+    }
+
+    /// Returns the lines between the table and the conclusion.
+    pub fn notes(&self, hidden: usize) -> Vec<String> {
+        let hidden =
+            (hidden > 0).then(|| format!("{}: --full", plural(hidden, "more combination")));
+        let unfinished = self.study.points.iter().find_map(|point| point.report.unfinished.first());
+        let no_data = self.verdicts().find_map(|(report, verdict)| {
+            let why = report.metric(&verdict.metric).why_no_data()?;
+            Some(format!("No data for {}: {why}", verdict.metric))
+        });
+        let passing = self.verdicts().filter(|(report, _)| report.passed());
+        let seeds =
+            passing.filter_map(|(report, v)| Some(report.runs.len() as u64 + v.more_seeds?));
+        let seeds = seeds.max().map(|all| format!("Use --seeds {all} to confirm the passes."));
+        let unfinished = unfinished.map(|why| format!("Warning: {why}"));
+        [hidden, unfinished, no_data, seeds].into_iter().flatten().collect()
+    }
+
+    /// Returns the tone and a one-line conclusion.
+    pub fn conclusion(&self) -> (Tone, String) {
+        let points = &self.study.points;
+        let all = plural(points.len(), "combination");
+        let those = |applies: &dyn Fn(usize) -> bool, verbs: [&str; 2]| {
+            let some: Vec<usize> = (0..points.len()).filter(|&point| applies(point)).collect();
+            let (count, verb) = (some.len(), verbs[usize::from(some.len() != 1)]);
+            let settings = self.describe(&some).map(|text| format!(": {text}")).unwrap_or_default();
+            (count, format!("{count} of {all} {verb}{settings}"))
+        };
+        let unfinished = those(&|i| is_unfinished(&points[i].report), ["did not finish"; 2]);
+        let passes = those(&|i| points[i].passed == Some(true), ["passes", "pass"]);
+        let problems =
+            those(&|i| !points[i].report.problems().is_empty(), ["has problems", "have problems"]);
+        match (points.iter().any(|point| point.passed.is_some()), passes.0, problems.0) {
+            _ if unfinished.0 > 0 => (Tone::Bad, unfinished.1),
+            (false, _, 0) => (Tone::Plain, format!("no problems in {all}")),
+            (false, ..) => (Tone::Plain, problems.1),
+            (true, 0, _) => (Tone::Bad, passes.1),
+            (true, count, _) if count < points.len() => (Tone::Plain, passes.1),
+            (true, _, 0) => (Tone::Good, passes.1),
+            (true, _, count) => (Tone::Good, format!("{}, {count} with problems", passes.1)),
         }
     }
-    page.out += &end.out;
+
+    /// Describes exactly these points, as in `leave=false with down=5s or 15s`. Returns `None` if
+    /// they have no short description.
+    fn describe(&self, some: &[usize]) -> Option<String> {
+        let points = &self.study.points;
+        let (mut parts, mut matching) = (Vec::new(), Vec::from_iter(points));
+        for (i, key) in self.keys.iter().enumerate() {
+            let mut values: Vec<&str> = Vec::new();
+            for value in some.iter().map(|&point| points[point].values[i].as_str()) {
+                values.extend(Some(value).filter(|value| !values.contains(value)));
+            }
+            let before = matching.len();
+            matching.retain(|point| values.contains(&point.values[i].as_str()));
+            let (last, others) = values.split_last()?;
+            let or = if others.is_empty() { "" } else { " or " };
+            parts.extend(
+                (matching.len() < before).then(|| format!("{key}={}{or}{last}", others.join(", "))),
+            );
+        }
+        let text = parts.join(" with ");
+        (matching.len() == some.len() && (1..=MAX_SETTINGS_CHARS).contains(&text.len()))
+            .then_some(text)
+    }
 }
 
-/// Writes the thresholds that fail at one or more points.
-fn thresholds(page: &mut TextPage, summary: &StudySummary<'_>) {
-    let tallies = summary.threshold_tallies();
-    let failing: Vec<_> = tallies.iter().filter(|tally| tally.holds < tally.points).collect();
-    if !failing.is_empty() {
-        page.line("");
-    }
-    for f in failing {
-        let mark = if f.holds == 0 { page.style(style::RED, "✗") } else { "~".to_owned() };
-        let (holds, of) = (f.holds, plural(f.points, "point"));
-        let condition = without_controls(&format!("{}: {}", f.metric, f.expression));
-        page.line(&format!("  {mark} {} passes at {holds} of {of}", clip(&condition, 50)));
-    }
+fn name(verdict: &ThresholdVerdict) -> String {
+    format!("{}: {}", verdict.metric, verdict.expression)
 }
 
-/// Returns the summary table, with one column per point, and the number of omitted points.
-pub(super) fn table(summary: &StudySummary<'_>) -> (Table, usize) {
-    // A large sweep shows the points that the conclusion names, the best ones and the first ones.
-    let (all, statistics) = (summary.study.points.len(), 0..summary.study.statistics.len());
-    let named = sentence::widest_spread(summary).into_iter().flat_map(|spread| spread.points);
-    let best = statistics.flat_map(|statistic| summary.marked_as_best(statistic).iter().copied());
-    let mut shown: Vec<usize> = Vec::new();
-    for point in named.chain(best).chain(0..all) {
-        if shown.len() < MAX_POINTS && !shown.contains(&point) {
-            shown.push(point);
-        }
-    }
-    shown.sort_unstable();
-    let full = false;
-    let by_point = document::points(summary, &shown, full);
-    let row = |(i, head): (usize, &String)| {
-        let cell =
-            |row: &Vec<Cell>| Cell { text: clip(&row[i].text, MAX_VALUE_WIDTH), ..row[i].clone() };
-        let cells = by_point.rows.iter().map(cell);
-        [Cell::from(head.trim_start_matches('>'))].into_iter().chain(cells).collect()
-    };
-    let head = [""].into_iter().chain(shown.iter().map(|_| ">")).collect::<Vec<_>>();
-    (Table::new(&head, by_point.head.iter().enumerate().map(row)), all - shown.len())
+fn is_unfinished(report: &Report) -> bool {
+    !report.unfinished.is_empty()
+}
+
+fn skips_events(report: &Report) -> bool {
+    report.runs.iter().any(|run| !run.unlisted.absent.is_empty())
 }

@@ -45,6 +45,48 @@ impl TextPage {
         text.lines().for_each(|line| self.line(line));
     }
 
+    /// Adds sections that share their columns. A row with a title in its first cell starts a
+    /// section. A last column named `key` is left out if it does not fit.
+    pub fn sections(&mut self, table: &Table) {
+        // Titles may be wider than the labels, so a placeholder stands in until the layout is done.
+        const TITLE: char = '\u{e000}';
+        let head = &table.head[1..];
+        let mut inner = Table::default();
+        inner.head.extend(head.iter().map(|head| head.matches('>').take(1).collect()));
+        let mut titles = Vec::new();
+        for row in &table.rows {
+            if !row[0].text.is_empty() {
+                let names = head[1..].iter().map(|name| if name == "key" { "" } else { name });
+                let names = names.map(|name| name.trim_start_matches('>').into());
+                inner.rows.push([TITLE.to_string().into()].into_iter().chain(names).collect());
+                titles.push(without_controls(&row[0].text));
+            }
+            inner.rows.push(row[1..].to_vec());
+        }
+        if head.last().is_some_and(|last| last == "key") && !inner.fits(self.width) {
+            inner.head.pop();
+            inner.rows.iter_mut().for_each(|row| row.truncate(head.len() - 1));
+        }
+        // A wide table repeats its sections for each group of columns.
+        let mut titles = titles.iter().cycle();
+        for line in inner.text(self.width, self.color).lines().filter(|line| !line.is_empty()) {
+            let names = line.trim_start().strip_prefix(TITLE);
+            let Some((names, title)) = names.and_then(|names| Some((names, titles.next()?))) else {
+                self.line(line);
+                continue;
+            };
+            let (names, bold) = (format!("   {names}"), self.style(style::BOLD, title));
+            self.line("");
+            match names.strip_prefix(&" ".repeat(columns(title) + 2)) {
+                Some(names) => self.line(&format!("{bold}  {}", self.style(style::FAINT, names))),
+                None if names.trim().is_empty() || self.out.contains(names.trim()) => {
+                    self.line(&bold);
+                }
+                None => self.line(&format!("{bold}\n{}", self.style(style::FAINT, &names))),
+            }
+        }
+    }
+
     /// Adds a blank line and the verdict, which starts with `PASS:` or `FAIL:` unless it is neutral.
     pub fn conclude(&mut self, tone: Tone, verdict: &str) {
         self.line("");
@@ -82,6 +124,14 @@ impl TextPage {
             line = format!("{line} {}", without_controls(part));
         }
         self.line(&line);
+    }
+
+    /// Adds the path of a report file, if there is a results directory.
+    pub fn report_file(&mut self, folder: Option<&str>, file: &str) {
+        if let Some(folder) = folder {
+            let path = format!("{}/{file}", folder.trim_end_matches('/'));
+            self.line(&without_controls(&format!("Report: {path}")));
+        }
     }
 }
 

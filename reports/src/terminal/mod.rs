@@ -6,14 +6,12 @@ pub(crate) mod lines;
 
 use serde::{Deserialize, Serialize};
 
-use lines::{without_controls, wrap_to};
+use lines::without_controls;
 
 pub use lines::{clip, wrap};
 
 /// The default width in columns, used when the output is not a terminal.
 const WIDTH: usize = 80;
-/// The maximum number of lines for a verdict. Only long names reach this limit.
-const MAX_VERDICT_LINES: usize = 5;
 
 /// ANSI style codes for [`TextPage::style`] and [`TextPage::paragraph`].
 pub mod style {
@@ -126,16 +124,6 @@ impl TextPage {
             let indent = if i == 0 { indent } else { indent + 2 };
             let line = self.style(style, &line.replace('\u{a0}', " "));
             self.line(&format!("{}{line}", " ".repeat(indent)));
-        }
-    }
-
-    /// Adds a verdict: the symbol for `tone`, followed by the sentence and a period.
-    pub fn verdict(&mut self, tone: Tone, sentence: &str) {
-        let (mark, style) = tone.mark();
-        let text = without_controls(&format!("{mark} {sentence}."));
-        for (i, line) in wrap_to(&text, self.width - 2, MAX_VERDICT_LINES).iter().enumerate() {
-            let indent = if i == 0 { "" } else { "  " };
-            self.line(&format!("{indent}{}", self.style(style, line)));
         }
     }
 }

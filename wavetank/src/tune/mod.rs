@@ -238,6 +238,9 @@ pub struct TuneResult {
     pub candidates: Vec<Candidate>,
     /// The varied keys, each with its current value and all values that were allowed.
     pub knobs: Vec<(Knob, String)>,
+    /// The reason against each key and value of the knobs that have only a few values. It does not
+    /// apply to the values of the `options`.
+    pub objections: Vec<((String, String), String)>,
     /// Number of settings that ran at least once.
     pub tried: usize,
     /// Why the search ended.
@@ -312,6 +315,7 @@ pub fn tune(
         current: search.choice(CURRENT, &results),
         results,
         candidates: search.candidates(),
+        objections: search.objections(),
         knobs: search.trials.knobs_with_current_values(),
         tried: search.trials.all.len(),
         ended: search.ended,

@@ -25,6 +25,8 @@ use crate::conditions::{CURRENT, Halt, Seeds};
 
 /// The strides of the successive phases, as divisors of a knob's number of values.
 const STRIDE_DIVISORS: [usize; 3] = [3, 5, usize::MAX];
+/// The most values of a knob for which the result explains each one that it skips.
+const FEW_VALUES: usize = 6;
 /// The number of candidates that advance to more seeds together.
 const HEAT_SIZE: usize = 3;
 /// The most seeds on which candidates are compared after failed confirmations.
@@ -457,6 +459,52 @@ impl<'a> Search<'a> {
         let needed = if fresh.holds() { 2 * self.seeds } else { fresh.seeds };
         self.seeds = needed.min(MAX_SEARCH_SEEDS).max(self.seeds);
         can_help
+    }
+
+    /// Returns the reason against each value of the knobs that have only a few, apart from the
+    /// current values. The reasons come from the runs that the search has already made.
+    pub fn objections(&mut self) -> Vec<((String, String), String)> {
+        let mut all = Vec::new();
+        for (i, knob) in self.trials.knobs.clone().into_iter().enumerate() {
+            let current = self.trials.all[CURRENT].positions[i];
+            let others = knob.values.iter().enumerate().filter(|(at, _)| *at != current);
+            for (_, value) in others.filter(|_| knob.values.len() <= FEW_VALUES) {
+                let change = [(knob.path.clone(), value.clone())];
+                let trial = self.trials.all.iter().position(|trial| trial.changes == change);
+                let why = trial.and_then(|trial| self.objection(trial));
+                let [change] = change;
+                all.push((
+                    change,
+                    why.unwrap_or_else(|| "the search did not try it alone".to_owned()),
+                ));
+            }
+        }
+        all
+    }
+
+    /// Returns a trial's failed threshold or else its worst regression, if it has any runs.
+    fn objection(&mut self, trial: usize) -> Option<String> {
+        let results = self.failure_in_search(trial).map(|failure| failure.threshold_results);
+        if let Some(failed) = results.iter().flatten().find(|result| !result.passed) {
+            let threshold = &failed.threshold;
+            return Some(format!("fails {}: {}", threshold.metric.name, threshold.expression));
+        }
+        let mut changes = Vec::new();
+        for condition in 0..self.trials.matrix.conditions.len() {
+            let runs = [CURRENT, trial]
+                .map(|t| self.trials.matrix.runs(t, condition, Seeds::Search).len());
+            let count @ 1.. = runs[0].min(runs[1]) else { continue };
+            let [a, b] = [CURRENT, trial].map(|trial| self.report(trial, condition, count));
+            let steady = conditions::statistics(&[&a, &b], &[]).into_iter();
+            let steady = steady.filter(|&statistic| is_steady(statistic, [&a, &b], condition));
+            changes.extend(steady.map(|statistic| (Change::new(statistic, [&a, &b]), count)));
+        }
+        let (worst, runs) = changes.iter().max_by(|a, b| a.0.factor().total_cmp(&b.0.factor()))?;
+        Some(if worst.factor() >= scorecard::LARGE {
+            format!("{} in {runs} runs", worst.describe())
+        } else {
+            "the search found no safe gain".to_owned()
+        })
     }
 
     /// Returns the trials that ran with all search seeds in the condition of some goal.

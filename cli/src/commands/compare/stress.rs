@@ -18,7 +18,7 @@ use wavetank::{
         format::github_annotations,
         plots::Plot,
         scorecard::{self, LARGE},
-        terminal::{TextPage, Tone, style},
+        terminal::{TextPage, Tone},
         units::plural,
     },
 };
@@ -178,57 +178,53 @@ fn failures(args: &Args, results: &Results, reports: &[[Report; 2]]) -> Vec<Stri
 impl Outcome<'_> {
     fn table(&self, all: bool) -> Table {
         let settings = changed_settings(&self.settings);
-        conditions::table(&self.results, &NAMES, settings, all)
+        self.results.table(&NAMES, settings, all)
     }
 
-    /// Returns the tone and the conclusion, without a final period.
+    /// Returns the tone and a one-line conclusion.
     fn conclusion(&self) -> (Tone, String) {
         let (costs, benefits) = (self.results.costs(0), self.results.benefits(0));
         let is_small = costs.iter().all(|cost| cost.effect.change.factor() < LARGE);
         let tested = plural(self.results.conditions.len(), "condition");
-        match (self.failures.first(), self.results.status(0)) {
-            (Some(why), _) => (Tone::Bad, format!("FAIL: {why}")),
-            _ if self.has_checks => (Tone::Good, format!("PASS: B passes all checks in {tested}")),
-            (_, Status::Failed) => (Tone::Bad, format!("B is much worse: {}", costs[0].describe())),
-            _ if costs.is_empty() && benefits.is_empty() => {
-                (Tone::Plain, format!("no clear difference in {tested}"))
+        match (self.failures.first(), self.results.status(0), costs.first(), benefits.first()) {
+            (Some(why), ..) => (Tone::Bad, why.clone()),
+            _ if self.has_checks => (Tone::Good, format!("B passes all checks in {tested}")),
+            (_, Status::Failed, Some(cost), _) => {
+                (Tone::Bad, format!("B is much worse: {}", cost.describe()))
             }
-            (_, Status::Confirmed) if is_small && !benefits.is_empty() => {
-                (Tone::Good, format!("B is better, and has no cost of 20% or more in {tested}"))
+            (.., None, None) => (Tone::Plain, format!("no clear change in {tested}")),
+            (_, Status::Confirmed, _, Some(gain)) if is_small => {
+                (Tone::Good, format!("B has {}", gain.describe()))
             }
-            _ if benefits.is_empty() => {
-                (Tone::Plain, "B has costs, and no clear benefit".to_owned())
-            }
+            (.., Some(cost), None) => (Tone::Plain, format!("B has {}", cost.describe())),
             _ => (Tone::Plain, "B has both benefits and costs".to_owned()),
         }
     }
 
-    /// Returns the lists below the table, with their headings.
-    fn lists(&self) -> [(&'static str, Vec<String>); 3] {
-        [
-            ("Benefits of B", conditions::benefits(&self.results, 0)),
-            ("Costs of B", conditions::costs(&self.results, 0)),
-            ("Other failed checks", self.failures.iter().skip(1).cloned().collect()),
-        ]
+    /// Returns the conclusion, with `PASS:` or `FAIL:` if there are checks.
+    fn summary(&self) -> String {
+        let (tone, text) = self.conclusion();
+        if self.has_checks { tone.headline(&text) } else { text }
+    }
+
+    /// Returns the failed checks that the conclusion does not name.
+    fn other_failures(&self) -> Table {
+        let rows = self.failures.iter().skip(1).map(|why| vec![format!("✗ {why}").into()]);
+        Table::new(&["Other failed checks"], rows)
     }
 
     fn text(&self, options: &RenderOptions) -> String {
         let mut page = TextPage::new(options.width, options.color);
-        for (letter, label) in NAMES.iter().zip(self.labels) {
-            page.paragraph(0, style::NONE, &format!("{letter}\u{a0} {label}"));
-        }
-        page.paragraph(0, style::NONE, &self.facts.join(", "));
+        let ([a, b], facts) = (self.labels, self.facts.join(", "));
+        // The table shows the settings of `--with`.
+        let is_variant = b.starts_with(&format!("{a} with "));
+        let sides = if is_variant { a.to_owned() } else { format!("{a} (A) and {b} (B)") };
+        page.header(&[format!("{sides}: {facts}"), self.results.tested()]);
         conditions::add_table(&mut page, &self.table(options.full), self.limit);
-        page.line("");
-        for (heading, items) in self.lists().iter().filter(|list| !list.1.is_empty()) {
-            page.line(&format!("{heading}:"));
-            conditions::add_list(&mut page, items);
-        }
-        page.paragraph(0, style::NONE, &self.results.tested());
-        let report = options.pictures("compare.html");
-        page.paragraph(0, style::FAINT, &format!("All metrics: --full. Report: {report}"));
+        page.section(&self.other_failures());
         let (tone, conclusion) = self.conclusion();
-        page.verdict(tone, &conclusion);
+        page.conclude(if self.has_checks { tone } else { Tone::Plain }, &conclusion);
+        page.report_file(options.folder.as_deref(), "compare.html");
         page.out
     }
 
@@ -245,12 +241,8 @@ impl Outcome<'_> {
             file: "compare.json",
             sections: Vec::new(),
         };
-        for (heading, items) in self.lists() {
-            document.add(Visibility::NotInText, heading, vec![Block::Notes(items)]);
-        }
-        let table = self.table(false);
-        let notes = [Results::legend(&table, self.limit), vec![self.results.tested()]].concat();
-        let blocks = vec![Block::Table(table), Block::Notes(notes)];
+        let mut blocks = conditions::blocks(self.table(false), &self.results, self.limit);
+        blocks.push(Block::Table(self.other_failures()));
         document.add(Visibility::NotInText, scorecard::TITLE, blocks);
         let command = shell::command_without(&shell::OUTPUT_OPTIONS);
         let blocks = Block::step(&Step { why: "Reproduce:".to_owned(), command });
@@ -269,7 +261,7 @@ impl Outcome<'_> {
             "b": self.labels[1],
             "passed": self.failures.is_empty(),
             "failures": self.failures,
-            "summary": self.conclusion().1,
+            "summary": self.summary(),
             "settings": self.settings,
             "conditions": self.results.json(&["a", "b"]),
         }));
@@ -279,7 +271,7 @@ impl Outcome<'_> {
 
     fn github(&self) -> String {
         let costs = self.results.costs(0).iter().map(matrix::Finding::describe).collect();
-        github_annotations("wavetank compare", self.failures.clone(), costs, &self.conclusion().1)
+        github_annotations("wavetank compare", self.failures.clone(), costs, &self.summary())
     }
 
     /// Writes the results directory. The plot shows the first condition.

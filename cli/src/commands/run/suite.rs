@@ -1,6 +1,6 @@
 //! `wavetank run` with several scenarios: one summary, one exit code and one JUnit document.
 
-use std::{fmt::Write, fs, path::Path, sync::atomic::Ordering};
+use std::{fs, path::Path, sync::atomic::Ordering};
 
 use serde_json::{Value, json};
 use wavetank::{
@@ -8,10 +8,9 @@ use wavetank::{
     output_folder::OutputFolder,
     reports::{
         Report,
-        answers::{next_steps::shell_words, verdict::name_problems},
+        document::{Cell, Table},
         format::junit_suites,
-        report::ProblemKind,
-        terminal::style,
+        terminal::{TextPage, Tone},
         units::plural,
     },
     scenarios::CheckedScenario,
@@ -222,7 +221,7 @@ fn render(args: &Args, results: &[Finished<'_>], out: Option<&Path>, screen: &Sc
             let reports: Vec<String> = each.map(|json| json.trim_end().to_owned()).collect();
             format!("[\n{}\n]\n", reports.join(",\n"))
         }
-        Format::Github => format!("{}{}\n", each.collect::<String>(), verdict(results)),
+        Format::Github => format!("{}{}\n", each.collect::<String>(), headline(results)),
         // `perform` has rejected the other formats.
         _ => text(args, results, out, screen),
     }
@@ -236,90 +235,84 @@ fn junit(results: &[Finished<'_>]) -> String {
 
 fn markdown(results: &[Finished<'_>]) -> String {
     let each = results.iter().map(|r| r.report.render(Format::Markdown, &r.options) + "\n");
-    format!("{}**{}**\n", each.collect::<String>(), verdict(results))
+    format!("{}**{}**\n", each.collect::<String>(), headline(results))
 }
 
 fn text(args: &Args, results: &[Finished<'_>], out: Option<&Path>, screen: &Screen) -> String {
-    let mut text = String::new();
+    let mut page = TextPage::new(screen.width, screen.color);
     for result in results.iter().filter(|result| args.full && !result.report.runs.is_empty()) {
-        let report = result.report.render(Format::Text, &result.options);
-        let _ = writeln!(text, "{}\n", without_verdict(&report).trim_end());
+        page.out += without_ending(&result.report.render(Format::Text, &result.options));
+        page.out += "\n\n";
     }
-    for result in results {
-        text += &summary(args, result, screen);
-    }
-    text.push('\n');
-    if let Some(out) = out {
-        let _ = writeln!(text, "Results: {}", out.display());
-    }
-    let passed = results.iter().all(Finished::passed);
-    let color = if passed { style::BOLD_GREEN } else { style::BOLD_RED };
-    let _ = writeln!(text, "{}", screen.style(color, &verdict(results)));
-    text
-}
-
-/// Removes the final `PASS:`, `FAIL:` or `DONE:` line from a scenario's text report.
-fn without_verdict(report: &str) -> String {
-    let is_verdict = |line: &&str| {
-        let line = console::strip_ansi_codes(line);
-        ["PASS:", "FAIL:", "DONE:"].iter().any(|verdict| line.starts_with(verdict))
-    };
-    let lines: Vec<&str> = report.lines().collect();
-    lines[..lines.iter().rposition(is_verdict).unwrap_or(lines.len())].join("\n")
-}
-
-/// Returns a scenario's line in the summary. A failure adds the failed thresholds and the command
-/// that reproduces them.
-fn summary(args: &Args, result: &Finished<'_>, screen: &Screen) -> String {
-    let Finished { entry, report, .. } = result;
-    let plan = &entry.checked.plan;
-    let failed: Vec<_> = report.thresholds.iter().filter(|t| !t.passed).collect();
-    let all = plural(report.thresholds.len(), "threshold");
-    let status = if !result.is_complete() {
-        format!("unfinished ({} of {})", report.runs.len(), plural(plan.seeds, "run"))
-    } else if report.thresholds.is_empty() {
-        "no thresholds".to_owned()
-    } else if failed.is_empty() {
-        format!("{} of {all} met", report.thresholds.len())
-    } else {
-        format!("{} of {all} failed", failed.len())
-    };
-    let (color, mark) = if result.passed() { (style::GREEN, "✓") } else { (style::RED, "✗") };
-    let (mark, source) = (screen.style(color, mark), screen.style(style::BOLD, entry.source));
-    let problems: Vec<String> = report.problems().iter().map(ProblemKind::name).collect();
-    let problems = if problems.is_empty() {
-        String::new()
-    } else {
-        format!("; {}", name_problems(&problems, 1))
-    };
-    let mut out = format!("{mark} {source}: {status}{problems}\n");
-    if result.passed() || !result.is_complete() {
-        return out;
-    }
-    for t in failed {
-        let _ = writeln!(out, "    {}: expected {}, got {}", t.metric, t.expression, t.found());
-    }
-    if let Some(mut words) = args.source.command_words(Some(entry.source)) {
+    let runs: usize = results.iter().map(|result| result.report.runs.len()).sum();
+    page.header(&[format!("{}, {}", plural(results.len(), "scenario"), plural(runs, "run"))]);
+    let failures = results.iter().filter(|result| result.is_complete()).flat_map(|result| {
+        result.report.thresholds.iter().filter(|t| !t.passed).map(|t| {
+            let text = format!("{}: expected {}, got {}", t.metric, t.expression, t.found());
+            vec![result.entry.source.into(), text.into()]
+        })
+    });
+    page.section(&Table::new(&["Failed thresholds", ""], failures));
+    let mut rows: Vec<&Finished<'_>> = results.iter().collect();
+    rows.sort_by_key(|result| result.passed());
+    page.section(&Table::new(
+        &["Scenarios", "thresholds", "worst problem"],
+        rows.into_iter().map(row),
+    ));
+    let (tone, verdict) = verdict(results);
+    page.conclude(tone, &verdict);
+    let failed = results.iter().find(|result| result.is_complete() && !result.passed());
+    if let Some(Finished { entry, .. }) = failed
+        && let Some(mut words) = args.source.command_words(Some(entry.source))
+    {
+        let plan = &entry.checked.plan;
         if args.source.changes.seed.is_some() || args.source.changes.seeds.is_some() {
             let last = plan.seed + u64::from(plan.seeds - 1);
             words.extend(["--seeds".to_owned(), format!("{}..{last}", plan.seed)]);
         }
-        if let Some(words) = shell_words(&words) {
-            let _ = writeln!(out, "    Reproduce: wavetank run {}", words.join(" "));
-        }
+        page.next(&[vec!["wavetank".to_owned(), "run".to_owned()], words].concat());
     }
-    out
+    page.report_file(out.map(|out| out.display().to_string()).as_deref(), "report.md");
+    page.out
 }
 
-/// Returns the final `PASS:` or `FAIL:` line.
-fn verdict(results: &[Finished<'_>]) -> String {
+/// Removes the last paragraph, which has the verdict, from a scenario's text report.
+fn without_ending(report: &str) -> &str {
+    report.rsplit_once("\n\n").map_or(report, |(body, _)| body)
+}
+
+/// Returns a scenario's row in the summary.
+fn row(result: &Finished<'_>) -> Vec<Cell> {
+    let Finished { entry, report, .. } = result;
+    let met = report.thresholds.iter().filter(|t| t.passed).count();
+    let status = match report.thresholds.len() {
+        _ if !result.is_complete() => "unfinished".to_owned(),
+        0 => "none".to_owned(),
+        all => format!("{met} of {all} met"),
+    };
+    let mark = Cell::passed(Some(result.passed()));
+    let problem = report.problems().first().map_or("", |kind| kind.metric.wording().label);
+    vec![
+        Cell::new(format!("{} {}", mark.text, entry.source), mark.tone),
+        status.into(),
+        problem.into(),
+    ]
+}
+
+fn verdict(results: &[Finished<'_>]) -> (Tone, String) {
     let all = plural(results.len(), "scenario");
     let unfinished = results.iter().filter(|result| !result.is_complete()).count();
     let failed = results.iter().filter(|result| !result.passed()).count() - unfinished;
     match (failed, unfinished) {
-        (0, 0) => format!("PASS: {} of {all} passed", results.len()),
-        (_, 0) => format!("FAIL: {failed} of {all} failed"),
-        (0, _) => format!("FAIL: {unfinished} of {all} did not finish"),
-        _ => format!("FAIL: {failed} of {all} failed, {unfinished} did not finish"),
+        (0, 0) => (Tone::Good, format!("{} of {all} passed", results.len())),
+        (_, 0) => (Tone::Bad, format!("{failed} of {all} failed")),
+        (0, _) => (Tone::Bad, format!("{unfinished} of {all} did not finish")),
+        _ => (Tone::Bad, format!("{failed} of {all} failed, {unfinished} did not finish")),
     }
+}
+
+/// Returns the final `PASS:` or `FAIL:` line.
+fn headline(results: &[Finished<'_>]) -> String {
+    let (tone, text) = verdict(results);
+    tone.headline(&text)
 }

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 use wavetank::{
     RenderOptions,
-    conditions::{Condition, Results},
+    conditions::{Condition, Finding},
     config_files::Exported,
     output_folder::{OutputFolder, WrittenFiles},
     reports::{
@@ -34,6 +34,8 @@ pub struct Answer<'a> {
     pub name: &'a str,
     /// The size and the packet loss of the cluster.
     pub cluster: Vec<String>,
+    /// Whether the user chose the values to search.
+    pub has_own_values: bool,
     /// The limit on regressions of guarded metrics, as a factor.
     pub max_regression: f64,
     /// Each option in the product's syntax.
@@ -64,11 +66,7 @@ impl Answer<'_> {
             let is_shown = choices.len() == 1 || choices.iter().any(|choice| new(choice).is_some());
             is_shown.then(|| [short_key(&knob.path).to_owned()].into_iter().chain(values).collect())
         });
-        let marks = self.tuned.options.iter().map(|option| option.status.tone().mark().0);
-        let marks = ["Recommended", ""].into_iter().chain(marks).map(str::to_owned).collect();
-        let is_final = choices.len() > 1 && self.tuned.ended != EndReason::Stopped;
-        let rows = settings.chain(is_final.then_some(marks)).collect();
-        conditions::table(&self.tuned.results, &self.names(), rows, all)
+        self.tuned.results.table(&self.names(), settings.collect(), all)
     }
 
     /// Returns the table of thresholds, each with its value and verdict per column.
@@ -101,44 +99,44 @@ impl Answer<'_> {
         Table { head: [heading].into_iter().chain(names).collect(), rows, more: 0 }
     }
 
-    /// Returns a headline with what the option at an index gains, and a list of what it costs.
-    fn headline_and_costs(&self, index: usize) -> (String, Vec<String>) {
+    /// Describes in one line what the option at an index gains and costs, or why it was skipped.
+    pub fn describe(&self, index: usize) -> String {
         let (option, results) = (&self.tuned.options[index], &self.tuned.results);
-        // A repair has no goal.
+        let cost = results.costs(index).first().map(Finding::describe);
+        if option.status == Status::Failed {
+            let failed = option.evaluation.threshold_results.iter().find(|result| !result.passed);
+            let why = failed.map(|failed| format!("fails {}", threshold_text(failed)));
+            let why = why.or(cost).unwrap_or_else(|| "not confirmed on fresh seeds".to_owned());
+            return format!("Skipped {}: {why}.", settings_text(&option.changes));
+        }
         let goal = option.gain.filter(|gain| gain.factor() < 1.0);
-        let mut found = results.findings(index).filter(|found| Some(found.effect.change) == goal);
-        let found = if option.goal.is_some() {
-            found.next()
-        } else {
-            results.benefits(index).first().copied()
+        // A repair has no goal.
+        let gain = match option.goal {
+            Some(_) => results.findings(index).find(|found| Some(found.effect.change) == goal),
+            None => results.benefits(index).first().copied(),
         };
-        let gain = found.map(|found| {
-            let is_first = found.condition.name == results.conditions[0].name;
-            let phrase =
-                if is_first { String::new() } else { format!(" {}", found.condition.phrase) };
-            found.effect.change.describe() + &phrase
-        });
-        let failed = option.evaluation.threshold_results.iter().find(|result| !result.passed);
-        let failed = failed.map(|failed| format!("fails {}", threshold_text(failed)));
-        let gain = failed.or(gain).unwrap_or_else(|| "passes the thresholds".to_owned());
-        let costs = conditions::costs(results, index);
-        let rest = match results.status(index) {
-            _ if costs.is_empty() => "No clear cost.",
-            Status::Failed => "Not recommended:",
-            _ => "Costs:",
-        };
-        (format!("{}: {gain}. {rest}", option.name), costs)
+        let gain = gain.map_or_else(|| "passes the thresholds".to_owned(), |gain| gain.describe());
+        let cost = cost.map_or_else(|| "No clear cost".to_owned(), |c| format!("Worst cost: {c}"));
+        format!("{}: {gain}. {cost}.", option.name)
     }
 
-    /// Describes what the option at an index gains and costs, in one paragraph.
-    pub fn describe(&self, index: usize) -> String {
-        let (headline, costs) = self.headline_and_costs(index);
-        if costs.is_empty() { headline } else { format!("{headline} {}.", costs.join("; ")) }
+    /// Returns a line for each value that the user listed and that no column has.
+    fn skipped_values(&self) -> Vec<String> {
+        let tuned = self.tuned;
+        let listed = tuned.objections.iter().filter(|(change, _)| {
+            self.has_own_values
+                && tuned.ended != EndReason::Stopped
+                && tuned.options.iter().all(|option| !option.changes.contains(change))
+        });
+        let line = |(change, why): &((String, String), String)| {
+            format!("Skipped {}: {why}.", settings_text(std::slice::from_ref(change)))
+        };
+        listed.map(line).collect()
     }
 
     /// Returns the notes below the options: rate bounds, range limits and budgets.
     fn notes(&self) -> Vec<String> {
-        let (tuned, mut notes) = (self.tuned, Vec::new());
+        let (tuned, mut notes) = (self.tuned, Vec::from_iter(self.unconfirmed()));
         if tuned.recommended().any(|option| option.goal.is_none()) {
             let text = "The repair restores defaults that are far better than your values. Apply \
                         it, and then tune again.";
@@ -171,6 +169,10 @@ impl Answer<'_> {
             EndReason::Time => Some("The search used up its time budget (--time).".to_owned()),
             EndReason::Exhausted | EndReason::Stopped => None,
         });
+        if tuned.answer().is_none() && tuned.ended != EndReason::Stopped {
+            let advice = "Loosen a threshold or --max-regression, or vary more settings (--vary).";
+            notes.push(advice.to_owned());
+        }
         notes
     }
 
@@ -189,11 +191,7 @@ impl Answer<'_> {
         let needs_change = tuned.current.status == Status::Failed;
         let mut text = match &options[..] {
             [] if ended_early => "the search ran out of budget before it found a gain".to_owned(),
-            [] => {
-                let goals: Vec<String> = tuned.goals.iter().map(|g| noun(&g.statistic)).collect();
-                let (goals, gain) = (goals.join(" or "), 100.0 * MIN_GAIN);
-                format!("keep the current settings: no safe change improves {goals} by {gain}%")
-            }
+            [] => format!("keep the current settings: no safe change gains {}%", 100.0 * MIN_GAIN),
             // Nothing is wrong with the current settings if one of several goals can be improved.
             [only] if only.goal.is_none() || tuned.goals.len() == 1 || needs_change => {
                 format!("use {}", settings_text(&only.changes))
@@ -207,19 +205,20 @@ impl Answer<'_> {
         let is_own = tuned.results.conditions[0].name == Condition::SCENARIO.name;
         let problem = answer.report.problems().first().filter(|_| is_own).map(ProblemKind::name);
         text.extend(problem.iter().map(|name| format!("; remaining problem: {name}")));
-        if needs_change {
-            text += "; the current settings fail a threshold";
-        }
-        let results = options.iter().chain([&answer]).flat_map(|c| &c.evaluation.threshold_results);
+        let is_open = self.unconfirmed().is_some();
+        let is_confirmed = options.iter().chain([&answer]).any(|c| c.status == Status::Confirmed);
+        let is_clean = is_confirmed && !is_open && problem.is_none() && !ended_early;
+        (if is_clean { Tone::Good } else { Tone::Plain }, text)
+    }
+
+    /// Returns a note on the thresholds that pass with low confidence, if there are any.
+    fn unconfirmed(&self) -> Option<String> {
+        let choices = self.tuned.recommended().chain(self.tuned.answer());
+        let results = choices.flat_map(|choice| &choice.evaluation.threshold_results);
         let mut open: Vec<String> = results.filter(|r| !r.is_settled).map(threshold_text).collect();
         open.sort_unstable();
         open.dedup();
-        if !open.is_empty() {
-            text += &format!("; unconfirmed (low confidence): {}", open.join(", "));
-        }
-        let is_confirmed = options.iter().chain([&answer]).any(|c| c.status == Status::Confirmed);
-        let is_clean = is_confirmed && open.is_empty() && problem.is_none() && !ended_early;
-        (if is_clean { Tone::Good } else { Tone::Plain }, text)
+        (!open.is_empty()).then(|| format!("Passed, but unconfirmed: {}.", open.join(", ")))
     }
 
     /// Returns the settings that come closest to passing, if nothing passes.
@@ -261,33 +260,31 @@ impl Answer<'_> {
             page.out += &self.candidates().text(page.width, page.color);
             page.line("");
         }
-        let title = format!("{}: {}", self.name, self.facts().join(", "));
-        page.paragraph(0, style::BOLD, &title);
+        page.header(&[
+            format!("{}: {}", self.name, self.facts().join(", ")),
+            self.tuned.results.tested(),
+        ]);
         conditions::add_table(&mut page, &self.table(options.full), self.max_regression);
-        if !self.tuned.current.evaluation.threshold_results.is_empty() {
-            page.line("");
-            page.out += &self.thresholds().text(page.width, page.color);
-        }
+        page.section(&self.thresholds());
+        let mut skipped = Vec::new();
         for (i, option) in self.tuned.options.iter().enumerate() {
-            let ((mark, code), (headline, costs)) =
-                (option.status.tone().mark(), self.headline_and_costs(i));
+            if option.status == Status::Failed {
+                skipped.push(self.describe(i));
+                continue;
+            }
+            // The table has the gains and the costs.
+            let doubt = if option.status == Status::Confirmed { "" } else { " (check its costs)" };
+            page.heading(&format!("Configuration: {}{doubt}", option.name));
+            self.snippets[i].text.lines().for_each(|line| page.line(&format!("  {line}")));
+        }
+        let notes = [skipped, self.skipped_values(), self.notes()].concat();
+        if !notes.is_empty() {
             page.line("");
-            page.paragraph(0, code, &format!("{mark} {headline}"));
-            conditions::add_list(&mut page, &costs);
-            let snippet = self.snippets[i].text.lines().filter(|_| option.status != Status::Failed);
-            snippet.for_each(|line| page.line(&format!("    {line}")));
         }
-        page.line("");
-        page.paragraph(0, style::NONE, &self.tuned.results.tested());
-        self.notes().iter().for_each(|note| page.paragraph(0, style::YELLOW, note));
-        if self.tuned.answer().is_none() && self.tuned.ended != EndReason::Stopped {
-            let advice = "Loosen a threshold or --max-regression, or vary more settings (--vary).";
-            page.paragraph(0, style::NONE, advice);
-        }
-        let report = options.pictures("answer.html");
-        page.paragraph(0, style::FAINT, &format!("All metrics: --full. Report: {report}"));
+        notes.iter().for_each(|note| page.paragraph(0, style::NONE, note));
         let (tone, conclusion) = self.conclusion();
-        page.verdict(tone, &conclusion);
+        page.conclude(tone, &conclusion);
+        page.report_file(options.folder.as_deref(), "answer.html");
         page.out
     }
 
@@ -303,11 +300,8 @@ impl Answer<'_> {
             file: "answer.json",
             sections: Vec::new(),
         };
-        let table = self.table(false);
-        let notes =
-            [Results::legend(&table, self.max_regression), vec![self.tuned.results.tested()]]
-                .concat();
-        let blocks = vec![Block::Table(table), Block::Notes(notes)];
+        let blocks =
+            conditions::blocks(self.table(false), &self.tuned.results, self.max_regression);
         document.add(Visibility::NotInText, scorecard::TITLE, blocks);
         document.add(Visibility::NotInText, "Thresholds", vec![Block::Table(self.thresholds())]);
         let options = self.tuned.options.iter().enumerate().flat_map(|(i, option)| {
@@ -316,7 +310,8 @@ impl Answer<'_> {
             let snippet = Some(&self.snippets[i].text).filter(|_| option.status != Status::Failed);
             [Block::Text(text), Block::Code(self.extension, snippet.cloned().unwrap_or_default())]
         });
-        let blocks = options.chain([Block::Notes(self.notes())]).collect();
+        let blocks =
+            options.chain([Block::Notes([self.skipped_values(), self.notes()].concat())]).collect();
         document.add(Visibility::NotInText, "Options", blocks);
         document.add(Visibility::Folded, "All metrics", vec![Block::Table(self.table(true))]);
         document.add(Visibility::Folded, "Candidates", vec![Block::Table(self.candidates())]);

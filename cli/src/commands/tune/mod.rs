@@ -208,6 +208,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         tuned: &tuned,
         name: &checked.plan.name,
         cluster: conditions::facts(&checked.plan, &tuned.current.report.scenario),
+        has_own_values: args.vary.iter().any(|knob| !knob.values.is_empty()),
         max_regression: args.max_regression,
         snippets: snippets.collect::<Result<_, _>>()?,
         configuration: None,

@@ -289,6 +289,14 @@ impl Finding<'_> {
         let doubt = if self.effect.grade.is_unclear() { "possibly " } else { "" };
         format!("{doubt}{} {}", self.effect.change.describe(), self.condition.phrase)
     }
+
+    /// Describes the finding for a verdict, without the phrase for normal operation.
+    pub fn brief(&self) -> String {
+        let (change, phrase) = (self.effect.change, self.condition.phrase);
+        let doubt = if self.effect.grade.is_unclear() { "possibly " } else { "" };
+        let phrase = if self.condition.name == "normal" { "" } else { phrase };
+        format!("{doubt}{} {phrase}", change.brief()).trim_end().to_owned()
+    }
 }
 
 /// The indices of a condition and of one of its rows.

@@ -344,6 +344,11 @@ impl Change {
         format!("{} ({a} → {b})", self.name())
     }
 
+    /// Like [`Self::describe`], but short enough to leave room on a line.
+    pub fn brief(&self) -> String {
+        self.describe().replace(" to all nodes", "")
+    }
+
     /// Names the change, as in `slower failure detection`.
     pub(crate) fn name(&self) -> String {
         comparative(&self.statistic, (self.factor() > 1.0) != self.statistic.more_is_better())

@@ -116,8 +116,12 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     let problems = select(args, &checked, explain::problems(plan, &report), screen)?;
     let runs = plural(report.runs.len(), "run");
-    if args.node.is_none() && !problems.is_empty() && report.problems().is_empty() {
-        screen.note(&format!("no problems found in {runs}; showing symptoms instead"));
+    if args.format == Format::Text
+        && args.node.is_none()
+        && !problems.is_empty()
+        && report.problems().is_empty()
+    {
+        screen.print(&format!("No problems found in {runs}. Showing symptoms instead.\n\n"))?;
     }
     let (width, color) = (screen.width, screen.color);
     let print = |key, json: &dyn Fn(&str) -> String, text: &dyn Fn() -> String| match args.format {

@@ -12,7 +12,7 @@ timeline:
   - {at: 12s, update: {nodes: node-05, meta_bytes: 64}}
 ";
 
-const SAME: &str = "no difference, all runs are identical";
+const SAME: &str = "No change: all runs are identical";
 
 #[test]
 fn a_known_effect_is_found_and_can_fail_the_command() {
@@ -22,13 +22,12 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
     let done = shell.run(&format!("{base} --out out --png"));
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
-    assert!(done.out.lines().count() <= 26, "{}", done.out);
-    assert!(done.out.contains("paired by seed: 12 seeds"), "{}", done.out);
-    let row = |line: &str| line.contains("Dissemination to 50%") && line.contains("✗ worse");
-    assert!(done.out.lines().any(row), "{}", done.out);
-    let sentence = done.out.lines().rev().find(|line| line.starts_with(['✓', '✗', '○']));
-    let wanted = "gossip_nodes 1 instead of 3: ";
-    assert!(sentence.is_some_and(|line| line.contains(wanted)), "{}", done.out);
+    assert!(done.out.lines().count() <= 28, "{}", done.out);
+    assert!(done.out.contains("12 runs each"), "{}", done.out);
+    let worse = done.out.split("\n\n").find(|section| section.starts_with("Worse"));
+    assert!(worse.is_some_and(|rows| rows.contains("Dissemination to 50%")), "{}", done.out);
+    assert!(done.out.contains("A: gossip_nodes=3\nB: gossip_nodes=1\n"), "{}", done.out);
+    assert!(done.out.ends_with("\nReport: out/compare.html\n"), "{}", done.out);
     let full = shell.run(&format!("{base} --full"));
     assert_fits(&full.out);
     let worse = |line: &str| line.contains("dissemination.t50:med") && line.contains("✗ worse");
@@ -62,10 +61,10 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
     let again = shell.run("compare out/a out/b --format csv");
     assert_eq!((again.code, again.out), (0, shell.read("out/compare.csv")), "{}", again.err);
     let reports = shell.run("compare out/a/report.json out/b");
-    assert!(reports.out.contains(wanted), "{}", reports.out);
+    assert!(reports.out.contains("B: out/b (gossip_nodes=1)"), "{}", reports.out);
     let half = shell.run("compare out/a crash.yaml --seeds 5..20");
     assert_eq!(half.code, 0, "{}", half.err);
-    assert!(half.out.contains("8 seeds (5 to 12)"), "{}", half.out);
+    assert!(half.out.contains("8 runs each (seeds 5 to 12)"), "{}", half.out);
     assert!(half.out.contains(SAME), "{}", half.out);
     let foreign = shell.run(&format!("{base} --out ."));
     assert!(
@@ -80,7 +79,7 @@ fn a_scenario_compared_with_itself_has_no_difference() {
     let shell = Shell::new();
     let done = shell.run("compare small.yaml small.yaml --seeds 3");
     assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.out.contains(&format!("○ small.yaml vs. itself: {SAME}")), "{}", done.out);
+    assert!(done.out.contains(SAME), "{}", done.out);
     let done = shell.run("compare small.yaml small.yaml --seeds 2 --fail-if-worse detection.all");
     assert_eq!(done.code, 0, "{}", done.err);
 }
@@ -117,10 +116,10 @@ fn product_config_files_are_compared_in_a_scenario() {
     let done =
         shell.run("compare old.hcl new.hcl --product consul --scenario small.yaml --seeds 2");
     assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.out.contains("gossip_nodes 5 instead of 3"), "{}", done.out);
+    assert!(done.out.contains("(gossip_nodes=5)"), "{}", done.out);
     let done = shell.run("compare small.yaml new.hcl --seeds 2");
     assert_eq!(done.code, 0, "{}", done.err);
-    assert!(done.out.contains("consul-lan instead of memberlist-local"), "{}", done.out);
+    assert!(done.out.contains("preset=consul-lan"), "{}", done.out);
     let done = shell.run("compare small.yaml small.yaml --scenario small.yaml --seeds 2");
     assert_eq!(done.code, 2, "{}", done.out);
 }
@@ -135,7 +134,7 @@ fn two_configurations_are_compared_under_the_standard_conditions() {
     assert_eq!(done.code, 0, "{}", done.err);
     crate::assert_fits(&done.out);
     for text in
-        ["Burst of updates (8 runs)", "Peak packet rate", "✗ B is much worse", "normal, burst"]
+        ["Burst of updates (8 runs)", "Peak packet rate", "B is much worse", "normal, burst"]
     {
         assert!(done.out.contains(text), "{text}: {}", done.out);
     }

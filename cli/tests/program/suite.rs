@@ -25,12 +25,12 @@ fn several_scenarios_have_one_summary_and_one_exit_code() {
     let done = shell.run("run small.yaml dir/ first-crash --seeds 2");
     assert_eq!((done.code, done.err.as_str()), (99, ""));
     assert_fits(&done.out);
-    let marked = done.out.lines().filter(|line| line.starts_with(['✓', '✗']));
-    let order: Vec<&str> = marked.filter_map(|line| line.split(':').next()).collect();
-    assert_eq!(order, ["✓ small.yaml", "✓ dir/a.yml", "✗ dir/b.yaml", "✓ first-crash"]);
+    let marked = done.out.lines().filter(|line| line.trim().starts_with(['✓', '✗']));
+    let order: Vec<&str> = marked.filter_map(|line| line.trim().split("  ").next()).collect();
+    assert_eq!(order, ["✗ dir/b.yaml", "✓ small.yaml", "✓ dir/a.yml", "✓ first-crash"]);
     assert!(done.out.contains("detection.all: expected max < 1ms, got "), "{}", done.out);
-    assert!(done.out.contains("wavetank run dir/b.yaml --seeds 1..2\n"), "{}", done.out);
-    assert!(done.out.ends_with("\nFAIL: 1 of 4 scenarios failed\n"), "{}", done.out);
+    let end = "\nFAIL: 1 of 4 scenarios failed\nNext: wavetank run dir/b.yaml --seeds 1..2\n";
+    assert!(done.out.ends_with(end), "{}", done.out);
     assert_eq!(verdicts(&done).len(), 1);
 
     for option in ["", "--full"] {
@@ -45,7 +45,7 @@ fn a_scenario_without_thresholds_passes() {
     let shell = Shell::new();
     let done = shell.run("run small.yaml small.yaml --set thresholds={} --full");
     assert_eq!((done.code, verdicts(&done)), (0, vec!["PASS: 2 of 2 scenarios passed"]));
-    assert!(done.out.contains(": no thresholds\n") && !done.out.contains("DONE:"), "{}", done.out);
+    assert!(done.out.contains("small.yaml  none\n"), "{}", done.out);
 }
 
 #[test]
@@ -174,6 +174,6 @@ fn require_works_without_a_file_and_with_several() {
     }
     let done = shell.run("run small.yaml dir/a.yml --require detection.all:p99<1ms");
     assert_eq!(verdicts(&done), ["FAIL: 2 of 2 scenarios failed"]);
-    let command = "wavetank run dir/a.yml --require 'detection.all: p99<1ms'\n";
+    let command = "wavetank run small.yaml --require 'detection.all: p99<1ms'\n";
     assert!(done.out.contains(command), "{}", done.out);
 }

@@ -419,7 +419,7 @@ fn a_small_sweep_shows_every_point_and_requested_metric() {
     let done = Shell::new().run(&format!("sweep small.yaml {vary} --seeds 1 {options}"));
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
-    assert!(!done.out.contains("more point"), "{}", done.out);
+    assert!(!done.out.contains("more combination"), "{}", done.out);
     for heading in ["Failure detection, max", "First detection, max", "Probe bandwidth"] {
         assert!(done.out.contains(heading), "{heading}: {}", done.out);
     }

@@ -25,10 +25,10 @@ fn the_answer_is_the_same_in_every_format() {
     let json: Value = serde_json::from_str(&shell.read("t/answer.json")).expect("JSON");
     let summary = json["summary"].as_str().expect("a sentence");
     assert!(summary.starts_with("use probe_interval 1250ms"), "{summary}");
-    assert!(said.ends_with(&format!("{summary}.")), "{said}");
-    assert!(said.contains("Costs: - slower failure detection ("), "{said}");
-    assert!(said.contains("Tested in 1 condition: normal"), "{said}");
-    assert!(said.contains("lower bandwidth (") && said.contains("Failure detection"), "{said}");
+    assert!(said.ends_with(&format!("{} Report: t/answer.html", &summary[1..])), "{said}");
+    assert!(said.contains("Skipped probe_interval 900ms: "), "{said}");
+    assert!(said.contains("Conditions: normal"), "{said}");
+    assert!(said.contains("Bandwidth") && said.contains("Failure detection"), "{said}");
     let html = summary.replace('<', "&lt;");
     assert!(shell.read("t/answer.md").contains(&html.replace('_', "\\_")));
     assert!(shell.read("t/answer.html").contains(&html));
@@ -48,8 +48,8 @@ fn settings_with_a_new_problem_never_get_a_check_mark() {
     let search = "tune gc.yaml --conditions none --vary suspicion_mult=4,16 \
                   --goal detection.all:med --seeds 4 --quiet";
     for (options, wanted) in [
-        ("", "✓ keep the current settings"),
-        ("--max-regression off", "○ use suspicion_mult 4; remaining problem: false positives"),
+        ("", "PASS: keep the current settings"),
+        ("--max-regression off", "Use suspicion_mult 4; remaining problem: false positives"),
     ] {
         let done = shell.run(&format!("{search} {options}"));
         assert!(one_line(&done.out).contains(wanted), "{}{}", done.out, done.err);
@@ -74,7 +74,7 @@ fn a_preset_needs_no_other_options_and_a_setting_needs_no_range() {
         "tune --preset consul-lan --nodes 12 --vary gossip_interval --conditions normal --out t",
     );
     assert_eq!(done.code, 0, "{}", done.err);
-    for text in ["current", "faster: ", "gossip_lan {", "Dissemination", "Bandwidth"] {
+    for text in ["current", "Configuration: faster", "gossip_lan {", "Dissemination", "Bandwidth"] {
         assert!(done.out.contains(text), "{text}: {}", done.out);
     }
     assert!(shell.read("t/plots/dissemination.svg").contains("faster"));
@@ -103,7 +103,7 @@ fn an_interrupted_search_prints_the_best_settings_so_far() {
         );
         assert_fits(&out);
         let said = one_line(&out);
-        assert!(said.contains("○ interrupted; the table shows the best settings so far"), "{said}");
+        assert!(said.contains("Interrupted; the table shows the best settings so far"), "{said}");
     }
 }
 
@@ -170,17 +170,17 @@ fn a_large_regression_is_rejected_unless_the_guard_is_off() {
     let search = "tune news.yaml --conditions none --vary retransmit_mult=2,4 \
                   --goal bandwidth.node:avg --quiet";
     let guarded = one_line(&shell.run(search).out);
-    assert!(guarded.contains("✗ risky: lower bandwidth"), "{guarded}");
+    assert!(guarded.contains("Skipped retransmit_mult 2: "), "{guarded}");
     assert!(guarded.contains("keep the current settings"), "{guarded}");
     let free = one_line(&shell.run(&format!("{search} --max-regression off")).out);
-    assert!(free.contains("Costs: - ") && free.contains("use retransmit_mult 2"), "{free}");
+    assert!(free.contains("se retransmit_mult 2") && !free.contains("Skipped"), "{free}");
 }
 
 #[test]
 fn a_search_that_runs_out_of_budget_gets_no_check_mark() {
     let done = Shell::new()
         .run("tune --preset consul-lan --nodes 10 --runs 1 --conditions normal --quiet");
-    assert!(done.out.contains("○ the search ran out of budget"), "{}", done.out);
+    assert!(done.out.contains("\nThe search ran out of budget"), "{}", done.out);
 }
 
 #[test]

@@ -76,7 +76,7 @@ const CASES: [Case; 26] = [
     (
         "sweep tune-hides-lost-alerts.yaml --vary peer_timeout=15s,60s",
         0,
-        &["no point passes", "no data for notifications.missed at peer_timeout 60s"],
+        &["0 of 2 combinations pass", "No data for notifications.missed: everything was"],
         "",
     ),
     (
@@ -88,10 +88,7 @@ const CASES: [Case; 26] = [
     (
         "sweep sweep-to-total-loss.yaml --vary network.loss=0%,50%,100% --seeds 6",
         0,
-        &[
-            "worst problem: cluster split at loss 100%",
-            "partition deaths at loss 100% are not counted as false positives",
-        ],
+        &["Problems Cluster split 0 0 ✗ 6 ", "pass (1 with problems): loss=0% or 100%"],
         "",
     ),
     (

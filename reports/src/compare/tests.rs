@@ -163,7 +163,7 @@ fn the_summary_claims_no_reduction_factor_for_clustered_events() {
     };
     let statistics = options(&["false_positives.episodes:rate"]);
     let said = Comparison::new(&side(10, ""), &side(0, "b"), statistics).summary;
-    assert!(said.ends_with(": fewer false positives (4/h → 0/h)"), "{said}");
+    assert!(said == "B has fewer false positives (4/h → 0/h)", "{said}");
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn runs_with_equal_digests_are_reported_as_identical() {
     let (a, b) = (report("x", 1, &made, "h"), report("x", 1, &made, "h"));
     let c = Comparison::new(&a, &b, options(&STATISTICS));
     assert!(c.identical);
-    assert_eq!(c.summary, "x vs. itself: no difference, all runs are identical");
+    assert_eq!(c.summary, "no change: all runs are identical");
     assert_eq!(c.count(Verdict::Equal), c.statistics.len());
     // Zone labels change the cross-zone traffic, but not the history.
     let labelled: Vec<Made> =
@@ -512,7 +512,7 @@ fn a_large_regression_is_named_even_with_too_few_seeds() {
         report("x", 1, &vec![made; 5], "")
     };
     let c = Comparison::new(&side(5.0), &side(9.0), options(&["detection.all:med"]));
-    assert_eq!(c.summary, "x vs. itself: possibly slower failure detection (5.00s → 9.00s)");
+    assert_eq!(c.summary, "B has possibly slower failure detection (5.00s → 9.00s)");
 }
 
 #[test]
@@ -668,7 +668,7 @@ fn every_output_format_is_well_formed() {
     for line in short.lines().chain(text.lines()) {
         assert!(line.chars().count() <= 80, "{line}");
     }
-    assert!(short.lines().count() <= 22, "{short}");
+    assert!(short.lines().count() <= 24, "{short}");
     assert_eq!(short.lines().last(), text.lines().last());
     assert!(text.contains("cluster.config.gossip_nodes  3  (none)"), "{text}");
     assert!(text.contains("✗ worse") && !text.contains('\u{1b}'), "{text}");
@@ -680,7 +680,7 @@ fn every_output_format_is_well_formed() {
     assert_eq!(json["schema"], SCHEMA);
     assert_eq!(json["statistics"][0]["verdict"], "worse");
     let markdown = c.markdown();
-    assert!(markdown.contains("\n**without gossip\\_nodes 3: "), "{markdown}");
+    assert!(markdown.contains("B has more false positives"), "{markdown}");
     assert_eq!(json["summary"], c.summary);
     assert!(
         markdown.contains("x\\|y") && markdown.contains("```sh\nwavetank compare"),
@@ -711,6 +711,29 @@ fn every_output_format_is_well_formed() {
             }
         )
     );
+}
+
+#[test]
+fn a_convergence_time_that_equals_the_detection_time_has_no_row() {
+    let side = |seconds: f64, delay: u64| {
+        let run = |seed| {
+            let made = Made { detection: vec![seconds], false_positives: 0, bandwidth: 1.0 };
+            let mut run = outcome(seed, &made, "");
+            let value = run.samples[0].value.map(|ns| ns + delay);
+            run.samples.push(Sample {
+                metric: &metrics::CONVERGENCE,
+                value,
+                ..run.samples[0].clone()
+            });
+            run
+        };
+        Report::new(ScenarioInfo::default(), (1..=12).map(run).collect(), &[])
+    };
+    for delay in [0, 3_000_000_000] {
+        let c = Comparison::new(&side(5.0, 0), &side(9.0, delay), CompareOptions::default());
+        let text = c.text(&RenderOptions::default());
+        assert_eq!(text.contains("\n  Convergence time"), delay > 0, "{text}");
+    }
 }
 
 #[test]

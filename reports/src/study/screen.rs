@@ -169,7 +169,9 @@ impl StudySummary<'_> {
         let passing = self.verdicts().filter(|(report, _)| report.passed());
         let seeds =
             passing.filter_map(|(report, v)| Some(report.runs.len() as u64 + v.more_seeds?));
-        let seeds = seeds.max().map(|all| format!("Use --seeds {all} to confirm the passes."));
+        let seeds = seeds
+            .max()
+            .map(|all| format!("Passed with low confidence. Use --seeds {all} to confirm."));
         let unfinished = unfinished.map(|why| format!("Warning: {why}"));
         [hidden, unfinished, no_data, seeds].into_iter().flatten().collect()
     }
@@ -185,17 +187,22 @@ impl StudySummary<'_> {
             (count, format!("{count} of {all} {verb}{settings}"))
         };
         let unfinished = those(&|i| is_unfinished(&points[i].report), ["did not finish"; 2]);
-        let passes = those(&|i| points[i].passed == Some(true), ["passes", "pass"]);
-        let problems =
-            those(&|i| !points[i].report.problems().is_empty(), ["has problems", "have problems"]);
-        match (points.iter().any(|point| point.passed.is_some()), passes.0, problems.0) {
+        let is_passing = |i: usize| points[i].passed == Some(true);
+        let has_problems = |i: usize| !points[i].report.problems().is_empty();
+        // Thresholds can pass because of a problem: a split cluster has no false positives.
+        let doubt = match (0..points.len()).filter(|&i| is_passing(i) && has_problems(i)).count() {
+            0 => String::new(),
+            count => format!(" ({count} with problems)"),
+        };
+        let passes = those(&is_passing, [&format!("passes{doubt}"), &format!("pass{doubt}")]);
+        let problems = those(&has_problems, ["has problems", "have problems"]);
+        match (points.iter().any(|point| point.passed.is_some()), passes.0) {
             _ if unfinished.0 > 0 => (Tone::Bad, unfinished.1),
-            (false, _, 0) => (Tone::Plain, format!("no problems in {all}")),
-            (false, ..) => (Tone::Plain, problems.1),
-            (true, 0, _) => (Tone::Bad, passes.1),
-            (true, count, _) if count < points.len() => (Tone::Plain, passes.1),
-            (true, _, 0) => (Tone::Good, passes.1),
-            (true, _, count) => (Tone::Good, format!("{}, {count} with problems", passes.1)),
+            (false, _) if problems.0 == 0 => (Tone::Plain, format!("no problems in {all}")),
+            (false, _) => (Tone::Plain, problems.1),
+            (true, 0) => (Tone::Bad, passes.1),
+            (true, count) if count < points.len() => (Tone::Plain, passes.1),
+            (true, _) => (Tone::Good, passes.1),
         }
     }
 

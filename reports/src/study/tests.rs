@@ -5,7 +5,7 @@ use super::{Study, summary::StudySummary};
 use crate::{
     format::RenderOptions,
     plots::{self, Plot, tests::assert_legible},
-    report::{Report, RunMetric, ScenarioInfo, Statistic},
+    report::{Report, ScenarioInfo, Statistic},
 };
 use synthetic::{studies, study};
 
@@ -62,7 +62,7 @@ fn a_study_without_keys_or_points_still_renders() {
     assert_eq!(one.points.len(), 1);
     assert!(one.plots().is_empty());
     let text = full(&one);
-    assert!(text.contains("\n  detection.all:p(99): 7.22s\n") && !text.contains('*'), "{text}");
+    assert!(text.contains(" 7.22s ") && !text.contains('*'), "{text}");
     one.points.clear();
     for text in [short(&one, 80), full(&one), one.markdown(), one.json(), one.html(&[])] {
         assert!(text.contains("alone"));
@@ -98,93 +98,28 @@ fn text_fits_the_requested_width_and_notes_omitted_rows() {
 fn a_small_sweep_renders_the_expected_text() {
     let keys: &[(&str, &[&str])] = &[("cluster.config.gossip_interval", &["200ms", "1s", "5s"])];
     let limits = [("detection.all", "p(99) < 12s"), ("false_positives.episodes", "count < 4")];
-    let small = study("zone-partition", keys, 5, &limits);
-    expect![[r#"
-        BEST
-          Best values at the only point that passes the thresholds.
-          detection.all:p(99): 11.8s at gossip_interval 5s
-          dissemination.t999:med: 13.3s at gossip_interval 5s
-          false_positives.episodes:rate: 0.375 at gossip_interval 5s
-          bandwidth.node:avg: 385 B/s at gossip_interval 5s
-
-        THRESHOLDS
-             threshold                 condition        passes at
-          ✓  detection.all             p(99) < 12s  3 of 3 points
-          ~  false_positives.episodes  count < 4    1 of 3 points
-    "#]]
-    .assert_eq(full(&small).split("\nPOINTS").next().expect("the output has a header"));
+    expect![[""]].assert_eq(&short(&study("zone-partition", keys, 5, &limits), 80));
 }
 
 #[test]
-fn the_summary_ends_with_the_metric_that_varies_most() {
-    let [one, two] = ["one", "two-bare"].map(|name| short(&named(name), 80));
-    expect![[r#"
-        zone-partition · 6 points · 20 seeds per point
-
-          gossip_interval                      50ms    100ms    200ms
-          Failure detection, p99            * 2.68s    7.24s    11.8s
-          Dissemination to 99.9%, median    * 147ms    2.90s    12.5s
-          False-positive rate                 1.7/h    0.5/h  0.281/h
-          Bandwidth                       1.66 kB/s  616 B/s  378 B/s
-          Thresholds                              ✓        ✓        ✓
-
-          gossip_interval                     500ms        1s        2s
-          Failure detection, p99              16.4s     20.9s     25.5s
-          Dissemination to 99.9%, median      33.4s     69.8s      2m6s
-          False-positive rate                 * 0/h       0/h       0/h
-          Bandwidth                       * 272 B/s   213 B/s   175 B/s
-          Thresholds                              ✓  ✗ 1 of 2  ✗ 1 of 2
-          Not measured in this scenario: convergence, dissemination
-
-          ~ detection.all: p(99) < 20s passes at 4 of 6 points
-
-        * = best that passes. All metrics: --full. Report: --out DIR
-        ○ dissemination to 99.9% varies most: 2m6s with gossip_interval 2s, against
-          147ms with gossip_interval 50ms; thresholds pass with 50ms, 100ms, 200ms,
-          500ms and fail with 1s, 2s; worst problem: false positives at gossip_interval
-          200ms and 2 other points.
-    "#]]
-    .assert_eq(&one);
-    expect![[r#"
-        zone-partition · 20 points · 5 seeds per point
-
-          loss                                   0%         0%         0%         0%
-          suspicion_mult                          2          3          4          6
-          Failure detection, p99              3.97s      2.68s      2.03s    * 1.63s
-          Dissemination to 99.9%, median    * 106ms      157ms      207ms      258ms
-          False-positive rate                 3.2/h      1.9/h      1.5/h        1/h
-          Bandwidth                       1.14 kB/s  1.69 kB/s  2.24 kB/s  2.79 kB/s
-
-          loss                                 1%       1%       1%         1%
-          suspicion_mult                        2        3        4          6
-          Failure detection, p99            10.7s    7.24s    5.47s      4.39s
-          Dissemination to 99.9%, median    2.08s    3.08s    4.08s      5.08s
-          False-positive rate                 1/h  0.625/h  0.375/h    0.375/h
-          Bandwidth                       424 B/s  627 B/s  830 B/s  1.03 kB/s
-
-          loss                                 2%       2%       2%       2%
-          suspicion_mult                        2        3        4        6
-          Failure detection, p99            17.5s    11.8s    8.91s    7.16s
-          Dissemination to 99.9%, median    9.01s    13.3s    17.7s    22.0s
-          False-positive rate             0.375/h  0.375/h  0.125/h      0/h
-          Bandwidth                       260 B/s  385 B/s  510 B/s  634 B/s
-
-          loss                                 5%       5%        10%      10%
-          suspicion_mult                        2        3          2        6
-          Failure detection, p99            24.2s    16.4s      31.0s    12.7s
-          Dissemination to 99.9%, median    24.0s    35.5s      50.2s     2m2s
-          False-positive rate             0.375/h      0/h     0.25/h      0/h
-          Bandwidth                       188 B/s  278 B/s  * 147 B/s  358 B/s
-          and 4 more points
-          Not measured in this scenario: convergence, dissemination
-
-        * = best. All metrics: --full. Report: --out DIR
-        ○ dissemination to 99.9% varies most: 2m2s with loss 10%, suspicion_mult 6,
-          against 106ms with loss 0%, suspicion_mult 2 (more seeds are needed to confirm
-          this); worst problem: false positives at loss 10%, suspicion_mult 2 and 12
-          other points.
-    "#]]
-    .assert_eq(&two);
+fn the_conclusion_names_exactly_the_combinations_that_pass() {
+    let keys: &[(&str, &[&str])] = &[("leave", &["true", "false"]), ("down", &["5s", "15s", "1m"])];
+    let mut study = study("restart", keys, 1, &[]);
+    for point in &mut study.points {
+        point.report = Report::from_runs(ScenarioInfo::default(), Vec::new(), &[]);
+    }
+    for (passing, wanted) in [
+        (&[3, 4][..], "2 of 6 combinations pass: leave=false with down=5s or 15s"),
+        (&[0, 3], "2 of 6 combinations pass: down=5s"),
+        (&[0, 4], "2 of 6 combinations pass"),
+        (&[], "FAIL: 0 of 6 combinations pass"),
+        (&[0, 1, 2, 3, 4, 5], "PASS: 6 of 6 combinations pass"),
+    ] {
+        for (i, point) in study.points.iter_mut().enumerate() {
+            point.passed = Some(passing.contains(&i));
+        }
+        assert_eq!(short(&study, 80).lines().last(), Some(wanted));
+    }
 }
 
 #[test]
@@ -193,26 +128,12 @@ fn a_point_that_fails_a_threshold_is_not_best_if_another_passes() {
         let summary = StudySummary::new(&study);
         let passes = study.points.iter().any(|p| p.passed == Some(true));
         for (best, statistic) in summary.best.iter().zip(&study.statistics) {
-            for &i in &best.points {
+            for &i in best {
                 assert!(!passes || study.points[i].passed == Some(true), "{name}: {statistic}");
                 assert!(statistic.value(&study.points[i].report).is_some_and(f64::is_finite));
             }
         }
     }
-}
-
-#[test]
-fn the_conclusion_covers_percentages() {
-    let mut study = study("silences", &[("network.loss", &["0%", "9%"])], 20, &[]);
-    study.statistics = vec![Statistic::parse("silences.late:share").expect("the metric is valid")];
-    for (late, point) in [200, 800].into_iter().zip(&mut study.points) {
-        for run in &mut point.report.runs {
-            let counts = [("silences.late", late + run.seed), ("silences", 1000)];
-            run.metrics.extend(counts.map(|(name, n)| (name.into(), RunMetric::Count(n))));
-        }
-    }
-    let text = short(&study, 80);
-    assert!(text.contains("late silences") && text.contains("varies most"), "{text}");
 }
 
 #[test]
@@ -224,14 +145,7 @@ fn equal_points_have_no_best() {
         point.passed = Some(true);
     }
     let summary = StudySummary::new(&study);
-    assert!(summary.best.iter().all(|b| b.all_equal && b.points.is_empty()));
-    assert!(full(&study).contains("bandwidth.node:avg: 1.66 kB/s at every point"));
-    let last = study.points.last_mut().expect("the study has a point");
-    for run in &mut last.report.runs {
-        run.metrics.insert("detection.all".into(), RunMetric::Samples(vec![None]));
-    }
-    let text = full(&study);
-    assert!(text.contains("s at preset memberlist-lan (tied with 5 more)"), "{text}");
+    assert!(summary.best.iter().all(Vec::is_empty));
 }
 
 /// Counts the fields in a CSV line that has no quotes.

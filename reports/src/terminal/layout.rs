@@ -16,7 +16,13 @@ use super::{
     lines::{columns, without_controls, wrap},
     style,
 };
-use crate::{answers::next_steps::shell_words, document::Table};
+use crate::{
+    answers::next_steps::shell_words,
+    document::{Cell, Table},
+};
+
+/// The space that a column of keys needs, so that most of them fit.
+const MIN_KEY_WIDTH: usize = 16;
 
 impl TextPage {
     /// Adds the lines that say what was simulated. The first is bold.
@@ -46,7 +52,7 @@ impl TextPage {
     }
 
     /// Adds sections that share their columns. A row with a title in its first cell starts a
-    /// section. A last column named `key` is left out if it does not fit.
+    /// section. A last column named `key` shows only the keys that fit.
     pub fn sections(&mut self, table: &Table) {
         // Titles may be wider than the labels, so a placeholder stands in until the layout is done.
         const TITLE: char = '\u{e000}';
@@ -63,9 +69,16 @@ impl TextPage {
             }
             inner.rows.push(row[1..].to_vec());
         }
-        if head.last().is_some_and(|last| last == "key") && !inner.fits(self.width) {
+        if head.last().is_some_and(|last| last == "key") {
+            let keys: Vec<Cell> = inner.rows.iter_mut().filter_map(Vec::pop).collect();
             inner.head.pop();
-            inner.rows.iter_mut().for_each(|row| row.truncate(head.len() - 1));
+            let fits = |key: &Cell| inner.fits(self.width.saturating_sub(columns(&key.text) + 2));
+            let keys: Vec<Cell> =
+                keys.into_iter().map(|key| if fits(&key) { key } else { "".into() }).collect();
+            if inner.fits(self.width - MIN_KEY_WIDTH) {
+                inner.head.push(String::new());
+                inner.rows.iter_mut().zip(keys).for_each(|(row, key)| row.push(key));
+            }
         }
         // A wide table repeats its sections for each group of columns.
         let mut titles = titles.iter().cycle();

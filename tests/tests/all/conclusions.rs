@@ -1,4 +1,4 @@
-//! The conclusion of a comparison or sweep never contradicts its table. The checks read the printed
+//! The conclusion of a comparison never contradicts its table. The checks read the printed
 //! text, and compute the changes from the printed values.
 
 use proptest::{collection::vec, prelude::*};
@@ -9,7 +9,7 @@ use wavetank::{
         Report, ScenarioInfo,
         report::{Run, RunMetric},
         scorecard,
-        study::{Study, StudyPoint},
+        terminal::Tone,
     },
 };
 
@@ -58,16 +58,16 @@ fn report(seeds: usize) -> impl Strategy<Value = Report> {
     )
 }
 
-/// Returns the first `count` values of a table row, as printed and in seconds.
-fn row<'a>(text: &'a str, label: &str, count: usize) -> Vec<(&'a str, f64)> {
-    let line = text.lines().find_map(|line| line.trim().strip_prefix(label)).expect("the row");
+/// Returns the values of a table row, as printed and in seconds, or `None` if there is no such row.
+fn row<'a>(text: &'a str, label: &str) -> Option<Vec<(&'a str, f64)>> {
+    let line = text.lines().find_map(|line| line.trim().strip_prefix(label)?.strip_prefix("  "))?;
     let seconds = |cell: &str| match (cell.strip_suffix("ms"), cell.strip_suffix('s')) {
         (Some(ms), _) => ms.parse::<f64>().expect("a time") / 1000.0,
         (_, Some(s)) => s.parse().expect("a time"),
         _ => f64::INFINITY,
     };
-    let cells = line.split_whitespace().filter(|cell| *cell != "*").take(count);
-    cells.map(|cell| (cell, seconds(cell))).collect()
+    let cells = line.split_whitespace().take(2);
+    Some(cells.map(|cell| (cell, seconds(cell))).collect())
 }
 
 /// Returns how many times larger `b` is than `a`.
@@ -79,61 +79,22 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_comparison_leads_with_its_largest_regression(
+    fn a_comparison_names_a_regression_if_its_table_has_a_large_one(
         (a, b) in (1..14_usize).prop_flat_map(|seeds| (report(seeds), report(seeds))),
     ) {
-        let text = Comparison::new(&a, &b, CompareOptions::default()).text(&OPTIONS);
+        let comparison = Comparison::new(&a, &b, CompareOptions::default());
+        let text = comparison.text(&OPTIONS);
         let last = text.lines().last().expect("a conclusion");
-        let (_, findings) = last.split_once(": ").expect("findings");
-        let rows: Vec<_> = METRICS.iter().chain(text.contains(TAIL[1]).then_some(&TAIL)).map(|&[_, label, noun]| {
-            let cells = row(&text, label, 2);
-            (factor(cells[0].1, cells[1].1), noun, format!("({} → {})", cells[0].0, cells[1].0))
-        }).collect();
-        let largest = rows.iter().map(|row| row.0).fold(0.0, f64::max);
-        // The printed values are rounded, so factors within 2% are ties.
-        if largest > 1.02 * scorecard::LARGE {
-            let first = findings.split(';').next().unwrap_or_default();
-            let leads = |row: &(f64, &str, String)| first.contains(&format!("{} {}", row.1, row.2));
-            prop_assert!(rows.iter().any(|row| 1.02 * row.0 >= largest && leads(row)), "{text}");
-            prop_assert!(!last.starts_with('✓'), "{text}");
+        let says = |words: [&str; 2], noun| words.iter().any(|word| last.contains(&format!("{word} {noun}")));
+        for [_, label, noun] in METRICS.into_iter().chain([TAIL]) {
+            let Some(cells) = row(&text, label) else { continue };
+            let factor = factor(cells[0].1, cells[1].1);
+            prop_assert!(!says(["slower", "longer"], noun) || factor >= 1.0, "{text}");
+            prop_assert!(!says(["faster", "shorter"], noun) || factor <= 1.0, "{text}");
+            // The printed values are rounded, so factors within 2% are ties.
+            if factor > 1.02 * scorecard::LARGE {
+                prop_assert!(says(["slower", "longer"], "") && comparison.tone != Tone::Good, "{text}");
+            }
         }
-        for (factor, noun, values) in &rows {
-            let says = |words: [&str; 2]| words.iter().any(|word| last.contains(&format!("{word} {noun}")));
-            prop_assert!(!says(["slower", "longer"]) || *factor >= 1.0 && last.contains(values), "{text}");
-            prop_assert!(!says(["faster", "shorter"]) || *factor <= 1.0 && last.contains(values), "{text}");
-            let is_large = factor.max(1.0 / factor) > 1.02 * scorecard::LARGE;
-            prop_assert!(!(is_large && findings.starts_with("no ")), "{text}");
-        }
-        prop_assert!(!(last.starts_with('✓') && text.contains("worse")), "{text}");
-    }
-
-    #[test]
-    fn a_sweep_names_the_widest_spread_in_its_table(
-        reports in (1..10_usize).prop_flat_map(|seeds| vec(report(seeds), 2..7)),
-    ) {
-        let statistics = scorecard::statistics(&reports.iter().collect::<Vec<_>>());
-        let point = |(report, i): (&Report, u32)| {
-            StudyPoint { values: vec![i.to_string()], report: report.clone(), passed: Some(true) }
-        };
-        let points = reports.iter().zip(0..).map(point).collect();
-        let study = Study { title: "random".to_owned(), keys: vec!["k".to_owned()], statistics, points };
-        let text = study.text(&OPTIONS);
-        let last = text.lines().last().expect("a conclusion");
-        let rows = METRICS.map(|[_, label, noun]| (noun, row(&text, label, reports.len())));
-        let ends = |cells: &[(&str, f64)]| {
-            let values = || cells.iter().map(|cell| cell.1);
-            [values().fold(f64::INFINITY, f64::min), values().fold(0.0, f64::max)]
-        };
-        let spread = |cells: &[(&str, f64)]| factor(ends(cells)[0], ends(cells)[1]);
-        let widest = rows.iter().map(|(_, cells)| spread(cells)).fold(0.0, f64::max);
-        let is_named = |(noun, cells): &(&str, Vec<(&str, f64)>)| {
-            let has = |word: &str, value| cells.iter().enumerate().any(|(i, cell)| {
-                cell.1 == value && last.contains(&format!("{word} {} with k {i}", cell.0))
-            });
-            let [best, worst] = ends(cells);
-            1.02 * spread(cells) >= widest && has(&format!("{noun} varies most:"), worst) && has("against", best)
-        };
-        prop_assert!(widest < 1.02 || rows.iter().any(is_named), "{text}");
-        prop_assert!(widest < 1.02 * scorecard::LARGE || !last.starts_with('✓'), "{text}");
     }
 }

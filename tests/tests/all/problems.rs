@@ -95,7 +95,7 @@ fn compare(a: &Report, b: &Report) -> Comparison {
     Comparison::new(a, b, CompareOptions::default())
 }
 
-/// Returns the conclusion of a sweep over two reports.
+/// Returns the summary of a sweep over two reports.
 fn sweep(reports: [&Report; 2]) -> String {
     let point = |(report, value): (&Report, &str)| StudyPoint {
         values: vec![value.to_owned()],
@@ -105,8 +105,15 @@ fn sweep(reports: [&Report; 2]) -> String {
     let points = reports.into_iter().zip(["a", "b"]).map(point).collect();
     let statistics = scorecard::statistics(&reports);
     let study = Study { title: String::new(), keys: vec!["k".to_owned()], statistics, points };
-    let text = study.text(&wavetank::RenderOptions { width: 400, ..Default::default() });
-    text.lines().last().unwrap().to_owned()
+    study.text(&wavetank::RenderOptions { width: 400, ..Default::default() })
+}
+
+/// Asserts that a sweep has a row for a metric that goes wrong in the second report only.
+fn assert_sweep_shows(metric: &Metric, reports: [&Report; 2]) {
+    let text = sweep(reports);
+    let mut rows = text.lines().filter(|line| line.ends_with(&format!(" {}", metric.name)));
+    assert!(rows.any(|row| row.contains('✗') == metric.is_problem()), "{metric:?}: {text}");
+    assert_eq!(text.ends_with("has problems: k=b\n"), metric.is_problem(), "{text}");
 }
 
 #[test]
@@ -131,8 +138,7 @@ fn a_regression_in_any_problem_metric_is_reported() {
         assert!(comparison.summary.contains(metric.noun), "{metric:?}: {}", comparison.summary);
         assert_eq!(comparison.tone, Tone::Bad, "{metric:?}: {}", comparison.summary);
 
-        let conclusion = sweep([&good, &bad]);
-        assert!(conclusion.contains(&format!("{} varies most", metric.noun)), "{conclusion}");
+        assert_sweep_shows(metric, [&good, &bad]);
     }
 }
 
@@ -152,8 +158,7 @@ fn a_problem_is_reported_if_only_one_side_has_its_metric() {
         assert_eq!(vanished.tone, Tone::Plain, "{}", vanished.summary);
         assert!(vanished.summary.contains("no data for "), "{}", vanished.summary);
 
-        let conclusion = sweep([&without, &bad]);
-        assert!(conclusion.contains(&format!("{} varies most", metric.noun)), "{conclusion}");
+        assert_sweep_shows(metric, [&without, &bad]);
     }
 }
 
@@ -221,11 +226,11 @@ fn a_problem_that_is_new_or_more_frequent_or_longer_is_a_regression() {
         let found = compare(a, &b);
         assert_eq!(found.tone == Tone::Bad, wanted.is_some(), "{}", found.summary);
         assert!(
-            wanted.is_none_or(|text| found.summary.contains(&format!(": {text}"))),
+            wanted.is_none_or(|text| found.summary.contains(&format!("B has {text}"))),
             "{}",
             found.summary
         );
-        assert!(sweep([a, &b]).contains("worst problem: leader outage at k b"));
+        assert!(sweep([a, &b]).contains("\nProblems\n  Leader outage "));
     }
 }
 

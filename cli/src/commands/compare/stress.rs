@@ -190,13 +190,13 @@ impl Outcome<'_> {
             (Some(why), ..) => (Tone::Bad, why.clone()),
             _ if self.has_checks => (Tone::Good, format!("B passes all checks in {tested}")),
             (_, Status::Failed, Some(cost), _) => {
-                (Tone::Bad, format!("B is much worse: {}", cost.describe()))
+                (Tone::Bad, format!("B is much worse: {}", cost.brief()))
             }
             (.., None, None) => (Tone::Plain, format!("no clear change in {tested}")),
             (_, Status::Confirmed, _, Some(gain)) if is_small => {
-                (Tone::Good, format!("B has {}", gain.describe()))
+                (Tone::Good, format!("B has {}", gain.brief()))
             }
-            (.., Some(cost), None) => (Tone::Plain, format!("B has {}", cost.describe())),
+            (.., Some(cost), None) => (Tone::Plain, format!("B has {}", cost.brief())),
             _ => (Tone::Plain, "B has both benefits and costs".to_owned()),
         }
     }

@@ -102,7 +102,7 @@ impl Answer<'_> {
     /// Describes in one line what the option at an index gains and costs, or why it was skipped.
     pub fn describe(&self, index: usize) -> String {
         let (option, results) = (&self.tuned.options[index], &self.tuned.results);
-        let cost = results.costs(index).first().map(Finding::describe);
+        let cost = results.costs(index).first().map(Finding::brief);
         if option.status == Status::Failed {
             let failed = option.evaluation.threshold_results.iter().find(|result| !result.passed);
             let why = failed.map(|failed| format!("fails {}", threshold_text(failed)));
@@ -115,7 +115,7 @@ impl Answer<'_> {
             Some(_) => results.findings(index).find(|found| Some(found.effect.change) == goal),
             None => results.benefits(index).first().copied(),
         };
-        let gain = gain.map_or_else(|| "passes the thresholds".to_owned(), |gain| gain.describe());
+        let gain = gain.map_or_else(|| "passes the thresholds".to_owned(), |gain| gain.brief());
         let cost = cost.map_or_else(|| "No clear cost".to_owned(), |c| format!("Worst cost: {c}"));
         format!("{}: {gain}. {cost}.", option.name)
     }
@@ -191,14 +191,14 @@ impl Answer<'_> {
         let needs_change = tuned.current.status == Status::Failed;
         let mut text = match &options[..] {
             [] if ended_early => "the search ran out of budget before it found a gain".to_owned(),
-            [] => format!("keep the current settings: no safe change gains {}%", 100.0 * MIN_GAIN),
+            [] => format!("keep the current settings; no safe change gains {}%", 100.0 * MIN_GAIN),
             // Nothing is wrong with the current settings if one of several goals can be improved.
             [only] if only.goal.is_none() || tuned.goals.len() == 1 || needs_change => {
                 format!("use {}", settings_text(&only.changes))
             }
             several => {
                 let names: Vec<&str> = several.iter().map(|option| option.name.as_str()).collect();
-                format!("found {}: {}", plural(several.len(), "option"), names.join(", "))
+                format!("found {} ({})", plural(several.len(), "option"), names.join(", "))
             }
         };
         // The standard conditions cause problems on purpose, but the user's scenario does not.

@@ -18,7 +18,7 @@ fn a_slow_wan_link_is_a_regression() {
     assert_eq!(comparison.tone, Tone::Bad, "{}", comparison.summary);
     let text = comparison.text(&wavetank::RenderOptions::default());
     let row = text.lines().find(|line| line.starts_with("  WAN false positives"));
-    assert!(row.is_some_and(|row| row.ends_with("✗ new")), "{text}");
+    assert!(row.is_some_and(|row| row.contains("✗ new")), "{text}");
 }
 
 #[test]

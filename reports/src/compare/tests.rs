@@ -206,12 +206,13 @@ fn the_summary_claims_only_what_the_data_supports() {
         })
         .collect();
     expect![[r#"
-        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; fewer false positives (7/h → 1/h)
-        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; fewer false positives (1.2/h → 0.2/h)
-        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; possibly fewer false positives (0.6/h → 0.5/h)
-        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression
-        suspicion_mult 6 instead of 4: slower failure detection (10.0s → 12.0s) and 1 more regression; fewer false positives (0.8/h → 0/h)
-    "#]].assert_eq(&(said.join("\n") + "\n"));
+        B has slower failure detection but fewer false positives
+        B has slower failure detection but fewer false positives
+        B has slower failure detection but possibly fewer false positives
+        B has slower failure detection (10.0s → 12.0s)
+        B has slower failure detection but fewer false positives
+    "#]]
+    .assert_eq(&(said.join("\n") + "\n"));
 }
 
 fn verdicts(c: &Comparison) -> Vec<(&str, Verdict)> {
@@ -247,8 +248,8 @@ fn a_real_effect_is_detected_with_the_correct_direction() {
     let turned = Comparison::new(&b, &a, CompareOptions::default());
     assert_eq!(turned.statistics.last().map(|r| r.verdict), Some(Verdict::Better));
     expect![[r#"
-        x vs. itself: more false positives (0.4/h → 3.1/h) and 3 more regressions
-        x vs. itself: fewer false positives (3.1/h → 0.4/h) and 3 more improvements
+        B has more false positives (0.4/h → 3.1/h)
+        B has fewer false positives (3.1/h → 0.4/h)
     "#]]
     .assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
     // Differences below the margin get no verdict.
@@ -680,7 +681,7 @@ fn every_output_format_is_well_formed() {
     assert_eq!(json["schema"], SCHEMA);
     assert_eq!(json["statistics"][0]["verdict"], "worse");
     let markdown = c.markdown();
-    assert!(markdown.contains("B has more false positives"), "{markdown}");
+    assert!(markdown.contains("**B has slower failure detection"), "{markdown}");
     assert_eq!(json["summary"], c.summary);
     assert!(
         markdown.contains("x\\|y") && markdown.contains("```sh\nwavetank compare"),

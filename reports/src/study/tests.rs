@@ -5,7 +5,7 @@ use super::{Study, summary::StudySummary};
 use crate::{
     format::RenderOptions,
     plots::{self, Plot, tests::assert_legible},
-    report::{Report, ScenarioInfo, Statistic},
+    report::{Report, ScenarioInfo},
 };
 use synthetic::{studies, study};
 
@@ -98,7 +98,28 @@ fn text_fits_the_requested_width_and_notes_omitted_rows() {
 fn a_small_sweep_renders_the_expected_text() {
     let keys: &[(&str, &[&str])] = &[("cluster.config.gossip_interval", &["200ms", "1s", "5s"])];
     let limits = [("detection.all", "p(99) < 12s"), ("false_positives.episodes", "count < 4")];
-    expect![[""]].assert_eq(&short(&study("zone-partition", keys, 5, &limits), 80));
+    expect![[r#"
+        zone-partition: 5 runs per combination
+
+        Settings
+          gossip_interval                          200ms         1s         5s
+
+        Problems
+          False-positive rate                    ✗ 1.9/h  ✗ 0.625/h  ✗ 0.375/h
+
+        Results
+          Dissemination to 99.9%, median           157ms      3.08s      13.3s
+          Bandwidth                            1.69 kB/s    627 B/s    385 B/s
+
+        Thresholds
+          detection.all: p(99) < 12s             ✓ 2.68s    ✓ 7.24s    ✓ 11.8s
+          false_positives.episodes: count < 4       ✗ 15        ✗ 5        ✓ 3
+
+        Passed with low confidence. Use --seeds 368 to confirm.
+
+        1 of 3 combinations passes (1 with problems): gossip_interval=5s
+    "#]]
+    .assert_eq(&short(&study("zone-partition", keys, 5, &limits), 80));
 }
 
 #[test]

@@ -273,7 +273,7 @@ impl Answer<'_> {
                 continue;
             }
             // The table has the gains and the costs.
-            let doubt = if option.status == Status::Confirmed { "" } else { " (check its costs)" };
+            let doubt = if option.status == Status::Confirmed { "" } else { " (unconfirmed)" };
             page.heading(&format!("Configuration: {}{doubt}", option.name));
             self.snippets[i].text.lines().for_each(|line| page.line(&format!("  {line}")));
         }

@@ -11,7 +11,7 @@ use wavetank_sim_core::{
 
 use crate::{
     document::{Block, Cell, Table},
-    report::{FLAPPING_INPUTS, NO_DATA, Report, Statistic},
+    report::{FLAPPING_INPUTS, NO_DATA, Report, ScenarioInfo, Statistic},
     terminal::Tone,
     units::{brief, capitalized, human, human_or_never},
     vocabulary::{full_name, noun},
@@ -207,7 +207,6 @@ pub fn metric_label(metric: &'static Metric) -> String {
     }
 }
 
-
 /// Returns whether `statistic` needs no row next to `other` if both have the same values.
 pub(crate) fn is_covered_by(statistic: &Statistic, other: &Statistic) -> bool {
     let [own, others] = [statistic, other].map(|statistic| statistic.metric);
@@ -221,15 +220,17 @@ pub(crate) fn is_covered_by(statistic: &Statistic, other: &Statistic) -> bool {
     }
 }
 
-/// Returns the facts on which all reports agree, such as `64 nodes` and `1m simulated`.
-pub(crate) fn common_facts(reports: &[&Report]) -> Vec<String> {
-    let fact = |(key, noun): (&str, &str)| {
-        let value = reports.first()?.scenario.facts.get(key)?;
-        let is_common = reports.iter().all(|report| report.scenario.facts.get(key) == Some(value));
-        is_common.then(|| format!("{value} {noun}"))
+/// Returns what all reports have in common: the cluster and the duration, and then the timeline.
+/// Either may be empty.
+pub(crate) fn common_facts(reports: &[&Report]) -> (Vec<String>, String) {
+    let common = |fact: &dyn Fn(&ScenarioInfo) -> Option<String>| {
+        let first = fact(&reports.first()?.scenario).filter(|text| !text.is_empty());
+        first.clone().filter(|_| reports.iter().all(|report| fact(&report.scenario) == first))
     };
-    let facts = [("nodes", "nodes"), ("loss", "packet loss"), ("simulated", "simulated")];
-    facts.into_iter().filter_map(fact).collect()
+    let named = |name: &str| common(&|info| Some(format!("{} {name}", info.facts.get(name)?)));
+    let cluster = common(&|info| Some(info.cluster.clone())).or_else(|| named("nodes"));
+    let events = common(&|info| Some(info.events.clone())).unwrap_or_default();
+    (cluster.into_iter().chain(named("simulated")).collect(), events)
 }
 
 /// Returns the row label for any metric.

@@ -22,7 +22,7 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
     let done = shell.run(&format!("{base} --out out --png"));
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
-    assert!(done.out.lines().count() <= 28, "{}", done.out);
+    assert!(done.out.lines().count() <= 30, "{}", done.out);
     assert!(done.out.contains("12 runs each"), "{}", done.out);
     let worse = done.out.split("\n\n").find(|section| section.starts_with("Worse"));
     assert!(worse.is_some_and(|rows| rows.contains("Dissemination to 50%")), "{}", done.out);

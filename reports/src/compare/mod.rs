@@ -106,6 +106,9 @@ pub struct Comparison {
     /// The facts that both sides share, such as `64 nodes`.
     #[serde(skip)]
     facts: Vec<String>,
+    /// The first timeline events, if both sides share them.
+    #[serde(skip)]
+    events: String,
     #[serde(skip)]
     command: Vec<String>,
     #[serde(skip)]
@@ -306,6 +309,7 @@ impl Comparison {
             digest: report.digest.clone(),
         };
         let [label_a, label_b] = &options.labels;
+        let (facts, events) = scorecard::common_facts(&[a, b]);
         let mut comparison = Self {
             schema: SCHEMA,
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -323,7 +327,8 @@ impl Comparison {
             left_out,
             thresholds: shared_thresholds([a, b], &runs),
             conditions,
-            facts: scorecard::common_facts(&[a, b]),
+            facts,
+            events,
             command: options.command,
             more_seeds_command: options.more_seeds_command,
             lost,

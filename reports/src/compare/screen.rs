@@ -163,7 +163,7 @@ impl Comparison {
             }
         };
         let title = format!("{}: {facts}", self.a.name);
-        vec![title, side(1, "A", &self.a.label), side(2, "B", &self.b.label)]
+        vec![title, self.events.clone(), side(1, "A", &self.a.label), side(2, "B", &self.b.label)]
     }
 
     /// Returns the rows of the summary without repetitions: problems first, and then by finding and

@@ -96,17 +96,6 @@ pub struct RenderOptions {
     pub lines: Vec<u32>,
 }
 
-impl RenderOptions {
-    /// Returns the path of `file` in the results directory, or `--out DIR` if there is no
-    /// directory.
-    pub fn pictures(&self, file: &str) -> String {
-        match &self.folder {
-            Some(folder) => format!("{folder}/{file}"),
-            None => "--out DIR".to_owned(),
-        }
-    }
-}
-
 /// Renders a report, ending with a newline.
 ///
 /// Names are sanitized so that they cannot inject terminal control codes or CI workflow commands.

@@ -83,9 +83,7 @@ fn summary(
     if let Some(step) = steps.first().filter(|step| caveat.is_none() || step.command[1] != "run") {
         page.next(&step.command);
     }
-    if options.folder.is_some() {
-        page.line(&format!("Report: {}", options.pictures("report.html")));
-    }
+    page.report_file(options.folder.as_deref(), "report.html");
     page.out
 }
 

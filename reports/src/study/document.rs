@@ -18,7 +18,7 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
         title: study.title.clone(),
         tone,
         verdict,
-        facts: summary.facts(),
+        facts: summary.facts().0,
         sections: Vec::new(),
         origin: vec![("wavetank", version.to_owned())],
         file: "summary.csv",

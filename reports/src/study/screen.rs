@@ -21,7 +21,8 @@ impl StudySummary<'_> {
     /// Adds the summary to a page.
     pub fn write(&self, page: &mut TextPage, options: &RenderOptions) {
         let (study, shown) = (self.study, self.shown_points());
-        page.header(&[format!("{}: {}", study.title, self.facts().join(", "))]);
+        let (facts, events) = self.facts();
+        page.header(&[format!("{}: {}", study.title, facts.join(", ")), events]);
         page.sections(&self.table(&shown));
         let notes = self.notes(study.points.len() - shown.len());
         if !notes.is_empty() {
@@ -33,14 +34,15 @@ impl StudySummary<'_> {
         page.report_file(options.folder.as_deref(), "sweep.html");
     }
 
-    /// Returns what was simulated, such as `64 nodes` and `20 runs per combination`.
-    pub fn facts(&self) -> Vec<String> {
+    /// Returns what was simulated, such as `64 nodes` and `20 runs each`, and the timeline.
+    pub fn facts(&self) -> (Vec<String>, String) {
         let reports: Vec<&Report> = self.study.points.iter().map(|point| &point.report).collect();
         let counts = || reports.iter().map(|report| report.runs.len());
         let (least, most) = (counts().min().unwrap_or(0), counts().max().unwrap_or(0));
         let from = if least == most { String::new() } else { format!("{least} to ") };
-        let runs = format!("{from}{} per combination", plural(most, "run"));
-        [scorecard::common_facts(&reports), vec![runs]].concat()
+        let runs = format!("{from}{} each", plural(most, "run"));
+        let (facts, events) = scorecard::common_facts(&reports);
+        ([facts, vec![runs]].concat(), events)
     }
 
     /// Returns the columns of the table. A large sweep shows the worst and the best combination for

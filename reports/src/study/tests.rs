@@ -99,7 +99,7 @@ fn a_small_sweep_renders_the_expected_text() {
     let keys: &[(&str, &[&str])] = &[("cluster.config.gossip_interval", &["200ms", "1s", "5s"])];
     let limits = [("detection.all", "p(99) < 12s"), ("false_positives.episodes", "count < 4")];
     expect![[r#"
-        zone-partition: 5 runs per combination
+        zone-partition: 5 runs each
 
         Settings
           gossip_interval                          200ms         1s         5s
@@ -109,7 +109,7 @@ fn a_small_sweep_renders_the_expected_text() {
 
         Results
           Dissemination to 99.9%, median           157ms      3.08s      13.3s
-          Bandwidth                            1.69 kB/s    627 B/s    385 B/s
+          Bandwidth per node                   1.69 kB/s    627 B/s    385 B/s
 
         Thresholds
           detection.all: p(99) < 12s             ✓ 2.68s    ✓ 7.24s    ✓ 11.8s

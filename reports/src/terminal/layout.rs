@@ -106,13 +106,6 @@ impl TextPage {
         self.paragraph(0, tone.mark().1, &tone.headline(verdict));
     }
 
-    /// Formats a label and its command.
-    pub fn step(&self, step: &crate::answers::next_steps::Step) -> Vec<String> {
-        let mut page = Self::new(self.width, self.color);
-        page.next(&step.command);
-        page.out.lines().map(str::to_owned).collect()
-    }
-
     /// Adds the command to run next, given as unquoted arguments. A long command is continued with
     /// backslashes.
     pub fn next(&mut self, command: &[String]) {

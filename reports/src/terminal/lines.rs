@@ -7,10 +7,6 @@ pub(crate) fn columns(text: &str) -> usize {
     text.width()
 }
 
-pub(crate) fn pad(text: &str, width: usize) -> String {
-    format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
-}
-
 /// Replaces control characters with spaces. Names in a scenario can contain line breaks and escape
 /// codes.
 pub(crate) fn without_controls(text: &str) -> String {
@@ -83,18 +79,6 @@ pub fn wrap(text: &str, width: usize) -> Vec<String> {
                 line.push_str(word);
             }
             _ => lines.push(clip(word, width)),
-        }
-    }
-    lines
-}
-
-/// Wraps text to at most `max_lines` lines, ending with an ellipsis if anything was removed.
-pub(crate) fn wrap_to(text: &str, width: usize, max_lines: usize) -> Vec<String> {
-    let mut lines = wrap(text, width);
-    if lines.len() > max_lines {
-        lines.truncate(max_lines);
-        if let Some(last) = lines.last_mut() {
-            *last = format!("{} …", clip(last, width.saturating_sub(2)));
         }
     }
     lines

@@ -324,7 +324,7 @@ class Page {
     this.at = null;
     this.fresh = false;
     this.acts.show(this.replay, this.facts.entries);
-    const alike = ["metric", "subject"].every((key) => this.before?.basis[key] === this.latest.basis[key]);
+    const alike = this.before?.basis.metric === this.latest.basis.metric;
     this.runs.show(this.latest, alike ? this.before : null, this.shown);
     find("again").textContent = `wavetank run ${this.facts.name}.yaml --full`;
     const { runs, unit, worst } = this.latest.basis;
@@ -342,7 +342,7 @@ class Page {
       const value = control.values[place], change = { set: [control.path, value] };
       const trial = await this.runWith(text, change, seeds);
       if (!trial) return;
-      const tried = this.ask({ ask: "report", scenario: trial.text, metric: basis.metric, subject: basis.subject }, trial.runs).basis;
+      const tried = this.ask({ ask: "report", scenario: trial.text, metric: basis.metric }, trial.runs).basis;
       const gained = gain(basis, tried, trials.length);
       if (gained > (best?.gained ?? 0)) best = { gained, change, words: `${control.label} ${value}`, basis: tried };
     }

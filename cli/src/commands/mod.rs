@@ -47,9 +47,8 @@ pub fn perform(mut command: Command, screen: &Screen) -> Result<Exit, Failure> {
         | Command::Sweep(sweep::Args { scenario, source, .. })
         | Command::Trace(trace::Args { scenario, source, .. })
         | Command::Tune(tune::Args { scenario, source, .. }) => {
-            if source.take_config(scenario.as_ref())? {
-                *scenario = None;
-            }
+            let is_config = source.take_config(scenario.as_ref())?;
+            scenario.take_if(|_| is_config);
         }
         _ => {}
     }

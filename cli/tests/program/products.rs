@@ -216,8 +216,9 @@ fn a_group_config_for_a_different_preset_is_an_error() {
 #[test]
 fn check_applies_a_configuration() {
     let shell = shell();
-    let hash =
-        |line| serde_json::from_str::<Value>(&shell.run(line).out).unwrap()[0]["hash"].clone();
+    let hash = |line| {
+        serde_json::from_str::<Value>(&shell.run(line).out).expect("JSON")[0]["hash"].clone()
+    };
     let configured = hash("check small.yaml --config consul.hcl --format json");
     assert!(configured.is_string());
     assert_ne!(configured, hash("check small.yaml --format json"));

@@ -61,6 +61,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let scenario = args.source.scenario(name, screen);
         let name = name.unwrap_or("default");
         let checked = scenario.and_then(|scenario| {
+            let scenario = scenario.with_enough_seeds();
             let checked = scenario.check()?;
             Ok((scenario, checked))
         });

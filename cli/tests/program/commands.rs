@@ -18,7 +18,7 @@ fn check_describes_scenarios_without_running_them() {
     assert_fits(&done.out);
     for part in [
         "✓ small (small.yaml)",
-        "crash 1 of 8 nodes [crash-1]",
+        "crash 1 node [crash-1]",
         "3 seeds (1 to 3)",
         "time        about",
         "memory      about",

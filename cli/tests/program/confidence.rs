@@ -20,9 +20,29 @@ fn many_samples_from_few_runs_give_a_low_confidence_percentile() {
     shell.write("late.yaml", LATE_PEER);
     for format in ["text", "json", "markdown", "junit", "github"] {
         let run = shell.run(&format!("run late.yaml --seeds 3 --format {format}"));
-        assert!(run.code == 0 && run.out.contains("low confidence: needs 36 seeds"), "{}", run.out);
+        let is_summary = ["text", "markdown"].contains(&format);
+        let note = if is_summary { "--seeds 36 to confirm" } else { "needs 36 seeds" };
+        assert!(run.code == 0 && run.out.contains(note), "{}", run.out);
     }
     assert_eq!(shell.run("run late.yaml --seeds 3 --strict").code, 99);
+}
+
+#[test]
+fn a_scenario_without_seeds_gets_enough_to_confirm_its_thresholds_if_that_is_cheap() {
+    let shell = Shell::new();
+    shell.write("late.yaml", LATE_PEER);
+    shell.write("auto.yaml", &crate::SMALL.replace("seeds: 3\n", ""));
+    for (arguments, wanted) in [
+        ("run late.yaml", " 36 runs."),
+        ("run auto.yaml --strict", " 72 runs."),
+        ("run auto.yaml --seeds 2", " 2 runs."),
+        ("run auto.yaml --set thresholds={}", " 1 run."),
+        ("check auto.yaml", " 72 seeds"),
+        ("check auto.yaml --nodes 1000000", " 1 seed"),
+    ] {
+        let text = shell.run(arguments).out;
+        assert!(text.contains(wanted), "{arguments}: {text}");
+    }
 }
 
 #[test]

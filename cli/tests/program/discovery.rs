@@ -55,11 +55,7 @@ fn two_lock_holders_appear_in_the_verdict_plot_story_and_view() {
     let shell = shell(LOCK, "partition: {nodes: holder}");
     let done = shell.run("run apps.yaml --out run");
     assert_fits(&done.out);
-    assert!(
-        done.out.lines().last().is_some_and(|l| l.contains("problems: two holders")),
-        "{}",
-        done.out
-    );
+    assert!(done.out.contains(" runs\n  Two holders "), "{}", done.out);
     assert!(shell.read("run/plots/locks.svg").contains("A lock still has two holders at the end"));
     let html = shell.read("run/report.html");
     let story = ["Consul frees lock job", "node-2 acquires lock job", "\"A lock has two holders\""];
@@ -73,7 +69,7 @@ fn two_lock_holders_appear_in_the_verdict_plot_story_and_view() {
 fn a_lock_that_is_never_acquired_causes_a_warning() {
     let done =
         shell("duration: 5s\nlocks: {job: {}}\n", "update: {nodes: node-1}").run("run apps.yaml");
-    assert!(done.out.ends_with("warning: no lock was acquired\n"), "{}{}", done.out, done.err);
+    assert!(done.out.contains("Warning: No lock was acquired."), "{}{}", done.out, done.err);
 }
 
 #[test]

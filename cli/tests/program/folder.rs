@@ -149,7 +149,7 @@ fn a_report_is_rendered_again_in_any_format() {
         let again = shell.run(&format!("report out {arguments}"));
         // The two reports name different paths of the scenario, so lines of text wrap differently.
         let plain = |text: &str| match format {
-            "text" => text.split("\nExplain ").next().unwrap_or_default().to_owned(),
+            "text" => text.split("\nNext: ").next().unwrap_or_default().to_owned(),
             "json" => text.replace(
                 r#"small.yaml --set 'thresholds.detection.first=[\"max<1ns\"]'"#,
                 "scenario.yaml",

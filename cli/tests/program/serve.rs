@@ -133,7 +133,10 @@ fn a_signal_prints_and_writes_the_report() {
         let mut report = String::new();
         out.read_to_string(&mut report).expect("a report");
         assert_eq!(child.wait().expect("the exit status").code(), Some(code), "{report}");
-        assert!(report.contains("real time") && report.contains("none joined"), "{report}");
+        assert!(
+            report.contains("real time") && report.contains("No real agent joined"),
+            "{report}"
+        );
         assert_fits(&report);
         assert!(shell.read("out/report.json").contains("real_agents"));
     }

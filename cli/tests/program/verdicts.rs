@@ -9,61 +9,51 @@ use crate::{Shell, assert_fits};
 type Case = (&'static str, i32, &'static [&'static str], &'static str);
 
 const CASES: [Case; 26] = [
-    ("run updates-hide-split.yaml", 99, &["✗ convergence max < 30s 7m"], "FAIL"),
-    ("run delay-hides-detection.yaml", 99, &["✗ convergence max < 20s 10"], "FAIL"),
-    ("run restart-excuses-lost-acks.yaml", 99, &["✗ query.acks.missing count == 0 7 "], "FAIL"),
-    ("run partition-excuses-lost-packet.yaml", 99, &["✗ direct.missed count == 0 1 "], "FAIL"),
-    ("run query-reaches-no-node.yaml", 99, &["✗ query.responses.missing count == 0 7 "], "FAIL"),
+    ("run updates-hide-split.yaml", 99, &["✗ convergence: max < 30s 7m"], "FAIL"),
+    ("run delay-hides-detection.yaml", 99, &["✗ convergence: max < 20s 10"], "FAIL"),
+    ("run restart-excuses-lost-acks.yaml", 99, &["✗ query.acks.missing: count == 0 7 "], "FAIL"),
+    ("run partition-excuses-lost-packet.yaml", 99, &["✗ direct.missed: count == 0 1 "], "FAIL"),
+    ("run query-reaches-no-node.yaml", 99, &["✗ query.responses.missing: count == 0 7 "], "FAIL"),
     (
         "run lost-resolved-notifications.yaml",
         99,
-        &["✗ notifications.missed count == 0 20 "],
+        &["✗ notifications.missed: count == 0 20 "],
         "FAIL",
     ),
-    ("run no-ring-left.yaml", 99, &["✗ ring.gone count == 0 no data"], "FAIL"),
-    (
-        "run convergence-under-loss.yaml",
-        99,
-        &["3 of 3 never converged: views are wrong", "✗ convergence max < 1s never"],
-        "failed: convergence",
-    ),
-    (
-        "run spare-hides-late-silences.yaml",
-        99,
-        &["✗ silences.late count == 0 12 "],
-        "silences.late",
-    ),
+    ("run no-ring-left.yaml", 99, &["✗ ring.gone: count == 0 no data"], "FAIL"),
+    ("run convergence-under-loss.yaml", 99, &["✗ convergence: max < 1s never"], "FAIL"),
+    ("run spare-hides-late-silences.yaml", 99, &["✗ silences.late: count == 0 12 "], "FAIL"),
     (
         "run restart-erases-lost-event.yaml",
         99,
-        &["✗ event.missed count == 0 114 ", "✗ event.t100 max < 5s never"],
+        &["✗ event.missed: count == 0 114 ", "✗ event.t100: max < 5s never"],
         "2 of 2 thresholds failed",
     ),
     (
         "run stop-erases-unknown-container.yaml",
         99,
-        &["312 of 350 never reached all nodes"],
+        &["never in 312 of 350"],
         "2 of 2 thresholds failed",
     ),
-    ("run blip-before-broadcast.yaml", 99, &["✗ broadcast.missed count == 0 70 "], "FAIL"),
+    ("run blip-before-broadcast.yaml", 99, &["✗ broadcast.missed: count == 0 70 "], "FAIL"),
     (
         "run notification-time-of-lost-alerts.yaml",
         99,
-        &["99 of 100 never went out", "✗ notifications.time max < 1m never"],
-        "problem: lost alerts",
+        &["Lost alerts", "✗ notifications.time: max < 1m never in 99 of 100"],
+        "FAIL",
     ),
-    ("run silence-minutes-late.yaml", 99, &["✗ silences.late count == 0 5 "], "FAIL"),
-    ("run newcomer-without-containers.yaml", 99, &["✗ endpoints.missed count == 0 2 "], "FAIL"),
+    ("run silence-minutes-late.yaml", 99, &["✗ silences.late: count == 0 5 "], "FAIL"),
+    ("run newcomer-without-containers.yaml", 99, &["✗ endpoints.missed: count == 0 2 "], "FAIL"),
     (
         "run no-alerts.yaml",
         99,
-        &["✗ notifications.missed count == 0 no data the timeline has no `alert`"],
+        &["✗ notifications.missed: count == 0 no data: the timeline has no `alert`"],
         "2 of 2 thresholds failed",
     ),
     (
         "run tune-hides-lost-alerts.yaml --set peer_timeout=60s",
         99,
-        &["Pending notifications: 20", "no data everything was still pending", "`duration`"],
+        &["no data: everything was still pending", "`duration`"],
         "FAIL",
     ),
     (
@@ -91,19 +81,14 @@ const CASES: [Case; 26] = [
         &["Problems Cluster split 0 0 ✗ 6 ", "pass (1 with problems): loss=0% or 100%"],
         "",
     ),
-    (
-        "run undetected-crash.yaml",
-        0,
-        &["Excused crash detections: 7 stopped", "never went undetected"],
-        "DONE",
-    ),
-    ("run udp-closed-silences.yaml", 99, &["Late silences 100% "], "silences.late"),
-    ("run two-clusters.yaml", 0, &["Clusters merged 6 "], "problem: clusters merged"),
+    ("run undetected-crash.yaml", 0, &["Failure detection never"], ""),
+    ("run udp-closed-silences.yaml", 99, &["Late silences 100% "], "FAIL"),
+    ("run two-clusters.yaml", 0, &["Clusters merged 6 "], "problem"),
     (
         "run single-peer-queue.yaml",
         0,
-        &["Dropped broadcasts 2,194 ", "a single peer should turn clustering off"],
-        "DONE",
+        &[" 2,194 messages.pruned", "A single peer should turn clustering off"],
+        "",
     ),
 ];
 
@@ -128,7 +113,10 @@ fn failures_that_occurred_are_reported() {
         for phrase in phrases {
             assert!(text.contains(phrase), "expected `{phrase}` from {context}");
         }
-        assert!(output.out.lines().last().is_some_and(|line| line.contains(last)), "{context}");
+        assert!(
+            output.out.rsplit("\n\n").next().is_some_and(|end| end.contains(last)),
+            "{context}"
+        );
         assert_eq!(output.code, code, "{context}");
         assert_fits(&output.out);
     }

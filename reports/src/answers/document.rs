@@ -173,7 +173,14 @@ fn metrics(document: &mut Document, report: &Report) {
                 let time = |v: Option<u64>, interval| {
                     Cell::estimate(v.map_or(f64::INFINITY, |v| v as f64), interval, unit)
                 };
-                let rest = [t.p90, t.p99, t.max].map(|v| time(v, [None, None]));
+                // A percentile needs enough samples for one to lie above it.
+                let rest = [(t.p90, 10), (t.p99, 100), (t.max, 1)].map(|(value, needed)| {
+                    if t.count >= needed {
+                        time(value, [None, None])
+                    } else {
+                        Cell::number("–", -1.0)
+                    }
+                });
                 let cells = [whole(t.count), time(t.med, floats(t.ci95.med))];
                 (0, cells.into_iter().chain(rest).collect(), &t.notes[..])
             }

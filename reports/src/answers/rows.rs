@@ -285,7 +285,7 @@ pub(super) fn results(report: &Report, problems: &[ProblemKind<'_>]) -> Vec<Row>
         };
         let is_detail = DETAILS.contains(&row.metric)
             && row.metric != &metrics::WRITES_LATENCY
-            && row.max != Some(Value::Never);
+            && (row.max != Some(Value::Never) || rows.iter().any(|other| other.max == row.max));
         match rows.iter_mut().filter(|_| is_time(&row)).find(is_same) {
             Some(_) if is_detail => {}
             Some(first) => first.equal.push(row.metric),

@@ -2,11 +2,11 @@
 
 use wavetank_sim_core::{metrics, threshold::Aggregate};
 
-use super::{Row, Tone, blame, next_steps::seeds_to_decide};
+use super::{Row, Tone, Value, blame, next_steps::seeds_to_decide};
 use crate::{
     document::{Cell, Table},
     report::{Report, ThresholdVerdict},
-    units::{number, plural, uncapitalized},
+    units::{number, plural},
 };
 
 /// Returns the tone and the text of the verdict.
@@ -27,12 +27,15 @@ pub(super) fn of(
     }
     // An outage that ends within the protocol's deadline is no problem, but users notice it.
     let outage = results.iter().find(|row| row.metric == &metrics::WRITES_OUTAGE);
-    let outage = outage.and_then(|row| Some((uncapitalized(&row.label), row.max?.text(false))));
-    let found = match (problems.len(), warnings, outage) {
-        (0, 0, None) => None,
-        (0, 0, Some((label, max))) => Some(format!("a {label} (max {max})")),
-        (0, warnings, _) => Some(plural(warnings, "warning")),
-        (problems, ..) => Some(plural(problems, "problem")),
+    let outage =
+        outage.and_then(|row| Some(format!("a write outage (max {})", row.max?.text(false))));
+    let stuck = results.iter().find(|row| row.max == Some(Value::Never) && row.metric.is_guarded());
+    let stuck =
+        stuck.map(|row| plural(number(report.occurrences(row.metric)), row.metric.wording().noun));
+    let found = match (problems.len(), warnings) {
+        (0, 0) => outage.or(stuck),
+        (0, warnings) => Some(plural(warnings, "warning")),
+        (problems, _) => Some(plural(problems, "problem")),
     };
     match (all.len(), found) {
         (0, None) => (Tone::Plain, "no problems found".to_owned()),

@@ -6,7 +6,10 @@ use super::RenderOptions;
 use crate::{
     answers::{Overview, Row, Value, next_steps, table, verdict},
     document::Table,
-    report::Report,
+    report::{
+        Report,
+        stages::{Breakdown, STAGES},
+    },
     terminal::{TextPage, Tone, style},
     units::plural,
 };
@@ -59,9 +62,17 @@ fn summary(
     page.header(&header);
     section(&mut page, "Problems", &overview.problems);
     if let Some(worst) = report.problems().first() {
-        page.paragraph(2, style::FAINT, &format!("Worst: {}", worst.worst()));
+        page.paragraph(
+            2,
+            style::FAINT,
+            &format!("Worst: {}", worst.worst().replace(", seed ", ", seed\u{a0}")),
+        );
     }
     section(&mut page, "Results", &overview.results);
+    if let Some(stages) = Breakdown::new(String::new(), report) {
+        let note = format!("Dead in DNS, largest stage: {}", STAGES[stages.largest].name);
+        page.paragraph(2, style::FAINT, &note);
+    }
     if hidden > 0 {
         page.paragraph(2, style::FAINT, &format!("{}: --full", plural(hidden, "more metric")));
     }

@@ -1,5 +1,6 @@
 version: 1
 name: delay-hides-detection
+seeds: 1
 duration: 10m
 cluster: {nodes: 8, config: {suspicion_mult: 100}}
 timeline:

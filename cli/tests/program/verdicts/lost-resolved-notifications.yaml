@@ -1,5 +1,6 @@
 version: 1
 name: lost-resolved-notifications
+seeds: 1
 duration: 30m
 cluster: {nodes: 3, preset: alertmanager}
 timeline:

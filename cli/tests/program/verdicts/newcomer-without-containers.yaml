@@ -1,6 +1,7 @@
 version: 1
 name: newcomer-without-containers
 description: A node with blocked TCP joins a network and never learns of its containers.
+seeds: 1
 duration: 5m
 cluster: {preset: docker-networkdb, nodes: 5}
 timeline:

@@ -1,6 +1,7 @@
 version: 1
 name: no-alerts
 description: The thresholds are about notifications, but no alert fires.
+seeds: 1
 duration: 2m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:

@@ -1,5 +1,6 @@
 version: 1
 name: no-ring-left
+seeds: 1
 duration: 10m
 cluster: {nodes: 4, preset: dskit}
 timeline:

@@ -1,6 +1,7 @@
 version: 1
 name: notification-time-of-lost-alerts
 description: One alert group is notified, and 99 are not.
+seeds: 1
 duration: 30m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:

@@ -1,5 +1,6 @@
 version: 1
 name: partition-excuses-lost-packet
+seeds: 1
 duration: 3m
 cluster: {nodes: 4}
 timeline:

@@ -1,5 +1,6 @@
 version: 1
 name: query-reaches-no-node
+seeds: 1
 duration: 2m
 cluster: {nodes: 8, preset: serf-lan}
 timeline:

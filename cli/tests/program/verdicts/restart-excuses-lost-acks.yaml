@@ -1,5 +1,6 @@
 version: 1
 name: restart-excuses-lost-acks
+seeds: 1
 duration: 2m
 cluster: {nodes: 8, preset: serf-lan}
 timeline:

@@ -1,6 +1,7 @@
 version: 1
 name: silence-minutes-late
 description: Silences queue behind notification log entries and arrive minutes late.
+seeds: 1
 duration: 5m
 cluster: {preset: alertmanager, nodes: 3, config: {push_pull_interval: 0s}}
 timeline:

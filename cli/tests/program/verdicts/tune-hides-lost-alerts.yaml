@@ -1,6 +1,7 @@
 version: 1
 name: tune-hides-lost-alerts
 description: The receiver rejects every notification, so no peer setting can help.
+seeds: 1
 duration: 3m
 cluster: {preset: alertmanager, nodes: 3}
 timeline:

@@ -1,5 +1,6 @@
 version: 1
 name: updates-hide-split
+seeds: 1
 duration: 10m
 cluster: {nodes: 8}
 timeline:

@@ -179,7 +179,8 @@ fn the_headline_is_the_worst_problem() {
 
 #[test]
 fn the_verdict_counts_problems_and_warnings_but_not_symptoms() {
-    let symptom = run_with(&[(&metrics::MISSED, 3)], &metrics::DISSEMINATION_T100, None);
+    let symptom = run_with(&[(&metrics::MISSED, 3)], &metrics::DISSEMINATION_T100, Some(SECOND));
+    let stuck = run_with(&[], &metrics::DISSEMINATION_T100, None);
     let mut skipped = symptom.clone();
     skipped.unlisted.absent.push("failover".into());
     let problem = unhealthy(1, &[(&metrics::UDP_CHECK, 0, None)]);
@@ -191,6 +192,7 @@ fn the_verdict_counts_problems_and_warnings_but_not_symptoms() {
         (&problem, passing, "PASS: 1 of 1 threshold met, with 1 problem"),
         (&skipped, &[], "Warning: Skipped failover: the run ended first"),
         (&skipped, &[], "Finished with 1 warning"),
+        (&stuck, &[], "Finished with 1 incomplete update"),
         (&outage, &[], "Finished with a write outage (max 37.0s)"),
     ] {
         let text = summary(run.clone(), wanted);

@@ -10,7 +10,7 @@ GOLDEN_TESTS = bad:: schema:: reference:: the_documentation_lists_all
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo build test check bless fmt lint clean documents site engine web-test screenshot fuzz \
-	fuzz-peers exactness recount verdicts calibration tuning remedies raft slurm-demo fidelity real-memberlist real-serf \
+	fuzz-peers exactness recount verdicts summaries calibration tuning remedies raft slurm-demo fidelity real-memberlist real-serf \
 	real-alertmanager real-consul interop bench scale dist alone
 
 help:
@@ -108,6 +108,9 @@ recount: ## Recompute random scenarios' metrics from traces (10m)
 verdicts: ## Check the verdicts of 5,000 random scenarios (5m)
 	$(CARGO) run --profile vopr --quiet -p wavetank-tests -- verdicts --seed $(or $(SEED),1) \
 		$(if $(CASE),--case $(CASE))
+
+summaries: ## Check the summaries of 200 random scenarios (1m)
+	SUMMARY_CASES=200 $(CARGO) test --quiet -p wavetank-tests --test all summary::
 
 calibration: ## Check confidence intervals against large samples (3m)
 	$(CARGO) run --quiet --release -p wavetank-tests -- calibration

@@ -25,8 +25,8 @@ pub(crate) const TRADE_OFF: f64 = 1.05;
 /// The factor that stands for a change from zero when there are no events to count.
 const FROM_ZERO: f64 = 1000.0;
 
-/// The longest label that leaves room for a comparison's intervals in 80 columns.
-const MAX_LABEL: usize = 28;
+/// The longest label that leaves room for the values and the key in 80 columns.
+const MAX_LABEL: usize = 23;
 
 /// When the scorecard has a row.
 #[derive(Clone, Copy, PartialEq, Eq)]

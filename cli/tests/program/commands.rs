@@ -23,7 +23,7 @@ fn check_describes_scenarios_without_running_them() {
         "time        about",
         "memory      about",
         "a: 40 (zone east), b: 24 (zone west)",
-        "40s, for 4s: partition 24 nodes in b | the rest",
+        "40s, for 4s: partition zone west (24 nodes) from the rest",
     ] {
         assert!(done.out.contains(part), "{part}: {}", done.out);
     }

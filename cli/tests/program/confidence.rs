@@ -38,7 +38,7 @@ fn a_scenario_without_seeds_gets_enough_to_confirm_its_thresholds_if_that_is_che
         ("run auto.yaml --seeds 2", " 2 runs."),
         ("run auto.yaml --set thresholds={}", " 1 run."),
         ("check auto.yaml", " 72 seeds"),
-        ("check auto.yaml --nodes 1000000", " 1 seed"),
+        ("check auto.yaml --nodes 1000000", ", seed 1\n"),
     ] {
         let text = shell.run(arguments).out;
         assert!(text.contains(wanted), "{arguments}: {text}");

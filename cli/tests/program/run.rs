@@ -154,10 +154,10 @@ fn every_command_that_a_report_suggests_works() {
         let next = report["in_short"]["next"].as_array().expect("a list");
         assert_eq!(!next.is_empty(), some, "{arguments}: {next:?}");
         let text = shell.run_with(&format!("{arguments} --full"), SMALL).out;
-        let suggests = ["wavetank explain ", "wavetank run ", "Use --seeds "]
+        let suggests = ["wavetank explain ", "wavetank run "]
             .iter()
             .any(|subcommand| text.contains(subcommand));
-        assert_eq!(suggests, some, "{text}");
+        assert!(if some { suggests || text.contains("Use --seeds ") } else { !suggests }, "{text}");
         for step in next {
             let command = step["command"].as_str().expect("a command");
             let mut shell_command = std::process::Command::new("sh");

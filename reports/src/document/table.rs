@@ -240,7 +240,8 @@ impl Table {
             out.push_str("  ");
             if nth + 1 == group.len() && !self.is_numeric(i) && start + columns(text) > page.width {
                 // Wrap next to the other columns, or below them if there is no room.
-                let beside = start + page.width / 4 <= page.width;
+                let longest = text.split(' ').map(columns).max().unwrap_or(0);
+                let beside = start + longest.max(page.width / 4) <= page.width;
                 let indent = if beside { start } else { 6 };
                 let lines = wrap(text, page.width - indent).join(&format!("\n{:indent$}", ""));
                 if beside {

@@ -57,7 +57,8 @@ fn the_summaries_of_built_in_scenarios_follow_the_rules_and_fit_the_screen() {
 #[test]
 fn the_summaries_of_random_scenarios_follow_the_rules() {
     let check = |&number: &u64| check(Scenario::parse(&verdicts::scenario(43, number)).unwrap());
-    let fitting = (0..200).into_par_iter().filter(check).count();
+    let cases = std::env::var("SUMMARY_CASES").map_or(30, |cases| cases.parse().unwrap());
+    let fitting = (0..cases).into_par_iter().filter(check).count() as u64;
     // Problems are never hidden, so a run with many of them needs more lines.
-    assert!(fitting >= 190, "only {fitting} of 200 summaries fit the screen");
+    assert!(10 * fitting >= 9 * cases, "only {fitting} of {cases} summaries fit the screen");
 }

@@ -78,7 +78,8 @@ fn a_failed_threshold_names_its_worst_seed() {
 
             Problems              median  max  runs
               False positives  1 per run    8   2/3  false_positives.episodes
-              Worst: a-18: a running node was declared dead at 50s, seed 3
+              Worst: a-18: a running node was declared dead at 50s for over 40s (run
+                ended), seed 3
 
             Results                      median        max
               Failure detection           9.00s      9.00s  detection.all
@@ -137,11 +138,10 @@ fn problems_come_first_in_order_of_harm() {
             two <zones>: memberlist-lan, 64 nodes
             At 5s, crash 1 node. 90s simulated, 3 runs.
 
-            Problems                   median         max  runs
-              Leader outage        over 45.0s  over 70.0s   2/3  problems.leader
-              WAN false positives           4               1/3  wan.false_positives
-              Voter outage              30.0s               1/3  problems.voters
-              over: the run ended first
+            Problems               median                     max  runs
+              Leader outage         70.0s  over 45.0s (run ended)   2/3  problems.leader
+              WAN false positives       4                           1/3  wan.false_positives
+              Voter outage          30.0s                           1/3  problems.voters
               Worst: dc1: no quorum (a-01, a-02) at 45s, seed 2
 
             Results                      median        max

@@ -100,23 +100,3 @@ pub(crate) fn caveat(report: &Report) -> Option<String> {
         Some(format!("Low confidence in {}: {why}.", t.metric))
     })
 }
-
-/// Names the first `most` problems, or says that there are none.
-pub fn name_problems(names: &[String], most: usize) -> String {
-    let shown = &names[..names.len().min(most)];
-    let worst = if shown.len() < names.len() { "worst " } else { "" };
-    match shown {
-        [] => "no problems found".to_owned(),
-        [only] => format!("{worst}problem: {only}"),
-        _ => format!("{worst}problems: {}", shown.join(", ")),
-    }
-}
-
-/// Returns a phrase such as `both thresholds pass`.
-pub(crate) fn all_hold(all: usize) -> String {
-    match all {
-        1 => "the threshold passes".to_owned(),
-        2 => "both thresholds pass".to_owned(),
-        _ => format!("all {all} thresholds pass"),
-    }
-}

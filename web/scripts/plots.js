@@ -139,7 +139,7 @@ for (const plot of plots) {
   };
   plot.svg.addEventListener("pointerleave", leave);
   plot.svg.addEventListener("pointermove", (event) => {
-    const under = plot.under(event), axis = under.frame && plot.frames.at(-1);
+    const under = plot.under(event), axis = under.frame && (under.frame.x_title ? under.frame : plot.frames.at(-1));
     const at = axis ? numberAt(axis.x, under.x) : null;
     if (at === null && !under.hint) return leave();
     for (const other of plots) {

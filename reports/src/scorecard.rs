@@ -207,6 +207,11 @@ pub fn metric_label(metric: &'static Metric) -> String {
     }
 }
 
+/// Returns whether a metric needs no row if all of its values are zero.
+pub(crate) fn hides_zero(statistic: &Statistic) -> bool {
+    position(statistic).is_some() && statistic.metric != &metrics::FALSE_POSITIVES
+}
+
 /// Returns whether `statistic` needs no row next to `other` if both have the same values.
 pub(crate) fn is_covered_by(statistic: &Statistic, other: &Statistic) -> bool {
     let [own, others] = [statistic, other].map(|statistic| statistic.metric);

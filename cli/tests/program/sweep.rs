@@ -420,7 +420,7 @@ fn a_small_sweep_shows_every_point_and_requested_metric() {
     assert_eq!(done.code, 0, "{}", done.err);
     assert_fits(&done.out);
     assert!(!done.out.contains("more combination"), "{}", done.out);
-    for heading in ["Failure detection, max", "First detection, max", "Probe bandwidth"] {
+    for heading in ["detection.all: max", "First detection, max", "Probe bandwidth"] {
         assert!(done.out.contains(heading), "{heading}: {}", done.out);
     }
 }

@@ -29,7 +29,7 @@ fn the_answer_is_the_same_in_every_format() {
     assert!(said.contains("Skipped probe_interval 900ms: "), "{said}");
     assert!(said.contains("Conditions: normal"), "{said}");
     assert!(said.contains("Bandwidth") && said.contains("Failure detection"), "{said}");
-    let html = summary.replace('<', "&lt;");
+    let html = summary[1..].replace('<', "&lt;");
     assert!(shell.read("t/answer.md").contains(&html.replace('_', "\\_")));
     assert!(shell.read("t/answer.html").contains(&html));
     // The configuration has the command and the old value as comments.

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The maximum number of changed settings in the header.
-const MAX_SETTINGS: usize = 4;
+const MAX_SETTINGS: usize = 3;
 /// The minimum seed count to suggest.
 const MIN_SEEDS: u64 = 12;
 /// The maximum number of additional seeds to suggest, as a multiple of the current count (or of
@@ -148,22 +148,29 @@ impl Comparison {
 
     fn header(&self) -> Vec<String> {
         let facts = [&self.facts[..], &[words::runs(&self.seeds)]].concat().join(", ");
-        let settings = changed_settings(&self.settings);
+        let mut settings = changed_settings(&self.settings);
+        settings.sort_by_key(|setting| setting[0] != "preset");
+        let hidden = settings.split_off(settings.len().min(MAX_SETTINGS)).len();
         let side = |i: usize, letter: &str, label: &str| {
             let each: Vec<_> = settings.iter().map(|s| format!("{}={}", s[0], s[i])).collect();
-            match each.len() {
-                0 => format!("{letter}: {label}"),
-                n if n > MAX_SETTINGS && i == 1 => format!("{letter}: {label}"),
-                n if n > MAX_SETTINGS => format!("{letter}: {label} ({n} settings differ: --full)"),
+            match each.join(", ") {
+                each if each.is_empty() => format!("{letter}: {label}"),
                 // The label of B repeats the settings.
-                _ if self.b.label.starts_with(&format!("{} with ", self.a.label)) => {
-                    format!("{letter}: {}", each.join(", "))
+                each if self.b.label.starts_with(&format!("{} with ", self.a.label)) => {
+                    format!("{letter}: {each}")
                 }
-                _ => format!("{letter}: {label} ({})", each.join(", ")),
+                each => format!("{letter}: {label} ({each})"),
             }
         };
+        let more = (hidden > 0).then(|| format!("{}: --full", plural(hidden, "more setting")));
         let title = format!("{}: {facts}", self.a.name);
-        vec![title, self.events.clone(), side(1, "A", &self.a.label), side(2, "B", &self.b.label)]
+        vec![
+            title,
+            self.events.clone(),
+            side(1, "A", &self.a.label),
+            side(2, "B", &self.b.label),
+            more.unwrap_or_default(),
+        ]
     }
 
     /// Returns the rows of the summary without repetitions: problems first, and then by finding and
@@ -178,10 +185,7 @@ impl Comparison {
                         == (row.better, row.spec.metric.is_problem())
                     && (row.a.is_some() || row.b.is_some() || other.missing == row.missing)
             });
-            let is_nothing = [row.a, row.b] == [Some(0.0); 2]
-                && row.spec.counts_events()
-                && row.spec.metric != &wavetank_sim_core::metrics::FALSE_POSITIVES
-                && scorecard::position(&row.spec).is_some();
+            let is_nothing = [row.a, row.b] == [Some(0.0); 2] && scorecard::hides_zero(&row.spec);
             if !is_nothing && !twins.clone().any(|t| scorecard::is_covered_by(&row.spec, &t.spec)) {
                 found.extend(twins.map(|twin| twin.finding()).min().map(|finding| (finding, row)));
             }

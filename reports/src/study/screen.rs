@@ -1,6 +1,6 @@
 //! The summary of a sweep: one column per combination of settings, and the conclusion.
 
-use wavetank_sim_core::metrics;
+use indexmap::IndexSet;
 
 use super::summary::StudySummary;
 use crate::{
@@ -14,6 +14,8 @@ use crate::{
 
 /// The maximum number of combinations in the summary table.
 const MAX_POINTS: usize = 16;
+/// The maximum length of a setting's value in a column.
+const MAX_VALUE_CHARS: usize = 24;
 /// The maximum length of the settings that the conclusion names.
 const MAX_SETTINGS_CHARS: usize = 48;
 
@@ -75,8 +77,14 @@ impl StudySummary<'_> {
         };
         let columns: Vec<&str> = shown.iter().map(|_| ">").collect();
         let mut table = Table::new(&[&["", ""], &columns[..], &["key"]].concat(), []);
+        let long = self.long_values();
         let settings = self.keys.iter().enumerate().map(|(i, key)| {
-            line(key.clone(), &|point| study.points[point].values[i].as_str().into(), "")
+            let cell = |point: usize| {
+                let value = &study.points[point].values[i];
+                let number = long.iter().position(|long| *long == value);
+                number.map_or_else(|| value.clone(), |n| format!("[{}]", n + 1)).into()
+            };
+            line(key.clone(), &cell, "")
         });
         table.add_section("Settings", settings);
 
@@ -104,9 +112,7 @@ impl StudySummary<'_> {
                     })
             };
             let is_main = scorecard::position(statistic).is_some();
-            let is_nothing = is_main
-                && statistic.counts_events()
-                && metric != &metrics::FALSE_POSITIVES
+            let is_nothing = scorecard::hides_zero(statistic)
                 && self.results.iter().all(|found| found[i].value == Some(0.0));
             // The row of a threshold has the same values.
             let is_limited = !is_main && !self.limits(statistic).is_empty();
@@ -135,10 +141,7 @@ impl StudySummary<'_> {
         table.add_section("Problems", problems);
         table.add_section("Results", results);
 
-        let mut names: Vec<String> = Vec::new();
-        for (_, verdict) in self.verdicts() {
-            names.extend(Some(name(verdict)).filter(|name| !names.contains(name)));
-        }
+        let names: IndexSet<String> = self.verdicts().map(|(_, verdict)| name(verdict)).collect();
         let thresholds = names.into_iter().map(|wanted| {
             let cell = |point: usize| {
                 let report = &study.points[point].report;
@@ -152,6 +155,13 @@ impl StudySummary<'_> {
         });
         table.add_section("Thresholds", thresholds);
         table
+    }
+
+    /// Returns the values that are too long for a column, so that the notes list them by number.
+    fn long_values(&self) -> Vec<&String> {
+        let all = self.study.points.iter().flat_map(|point| &point.values);
+        let long: IndexSet<_> = all.filter(|value| value.len() > MAX_VALUE_CHARS).collect();
+        long.into_iter().collect()
     }
 
     fn verdicts(&self) -> impl Iterator<Item = (&Report, &ThresholdVerdict)> {
@@ -175,7 +185,9 @@ impl StudySummary<'_> {
             .max()
             .map(|all| format!("Passed with low confidence. Use --seeds {all} to confirm."));
         let unfinished = unfinished.map(|why| format!("Warning: {why}"));
-        [hidden, unfinished, no_data, seeds].into_iter().flatten().collect()
+        let long =
+            self.long_values().into_iter().zip(1..).map(|(value, n)| format!("[{n}] {value}"));
+        long.chain([hidden, unfinished, no_data, seeds].into_iter().flatten()).collect()
     }
 
     /// Returns the tone and a one-line conclusion.

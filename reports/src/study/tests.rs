@@ -80,6 +80,9 @@ fn text_fits_the_requested_width_and_notes_omitted_rows() {
             }
         }
     }
+    let value = "{distribution: uniform, min: 1ms, max: 5ms}";
+    let text = short(&study("long", &[("network.latency", &[value, "2ms"])], 1, &[]), 80);
+    assert!(text.contains(" [1] ") && text.contains(&format!("\n[1] {value}\n")), "{text}");
     let long = full(&named("four"));
     assert!(long.contains("and 180 more in summary.csv"));
     let keys: Vec<String> =

@@ -14,7 +14,7 @@ pub(crate) fn without_controls(text: &str) -> String {
 }
 
 /// Truncates `text` to `width` columns, ending with an ellipsis if anything was removed.
-pub fn clip(text: &str, width: usize) -> String {
+fn clip(text: &str, width: usize) -> String {
     if columns(text) <= width {
         return text.to_owned();
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use lines::without_controls;
 
-pub use lines::{clip, wrap};
+pub use lines::wrap;
 
 /// The default width in columns, used when the output is not a terminal.
 const WIDTH: usize = 80;

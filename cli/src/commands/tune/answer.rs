@@ -235,7 +235,11 @@ impl Answer<'_> {
             (Some(why), _) => format!("for the closest, {why}"),
             (None, Some(worst)) => {
                 let why = worst.no_data.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
-                format!("the closest has {} for {}{why}", actual(worst), threshold_text(worst))
+                format!(
+                    "the closest has {} for {}{why}",
+                    actual(worst),
+                    worst.threshold.metric.name
+                )
             }
             (None, None)
                 if self.closest().is_some() && self.tuned.results.status(0) == Status::Failed =>

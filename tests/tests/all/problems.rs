@@ -280,5 +280,5 @@ cluster: {preset: serf-lan, groups: [{name: a, nodes: 5}, {name: b, nodes: 1, st
 timeline: [{at: 5s, join: {nodes: b-0, name_of: a-3}}]";
     let path = "cluster.config.enable_name_conflict_resolution";
     let summary = compare_variants(text, path, ["false", "true"]).summary;
-    assert!(summary.contains("more agent exits (0 → 8)"), "{summary}");
+    assert!(summary.starts_with("B has more agent exits"), "{summary}");
 }

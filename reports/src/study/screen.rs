@@ -30,7 +30,9 @@ impl StudySummary<'_> {
         if !notes.is_empty() {
             page.line("");
         }
-        notes.iter().for_each(|note| page.paragraph(0, style::NONE, note));
+        for note in &notes {
+            page.paragraph(0, style::NONE, note);
+        }
         let (tone, verdict) = self.conclusion();
         page.conclude(tone, &verdict);
         page.report_file(options.folder.as_deref(), "sweep.html");

@@ -285,7 +285,9 @@ impl Answer<'_> {
         if !notes.is_empty() {
             page.line("");
         }
-        notes.iter().for_each(|note| page.paragraph(0, style::NONE, note));
+        for note in &notes {
+            page.paragraph(0, style::NONE, note);
+        }
         let (tone, conclusion) = self.conclusion();
         page.conclude(tone, &conclusion);
         page.report_file(options.folder.as_deref(), "answer.html");

@@ -23,8 +23,9 @@ use crate::{
     units::{number, plural, time},
 };
 
+pub use crate::document::Value;
 pub(crate) use crate::units::capitalized;
-pub use rows::{Row, Value};
+pub use rows::Row;
 
 /// The summary of a report.
 #[derive(Clone, Debug, PartialEq)]

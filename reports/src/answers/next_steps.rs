@@ -3,6 +3,7 @@
 use wavetank_sim_core::outcome::Unit;
 
 use super::{blame, blame::RunLocation};
+pub use crate::terminal::lines::{quote, shell_words};
 use crate::{document::Block, report::Report};
 
 /// A suggested command and its purpose.
@@ -110,20 +111,4 @@ pub(super) fn seeds_to_decide(report: &Report) -> Option<String> {
 pub(crate) fn seeds_option(first: u64, count: u64) -> Option<String> {
     let last = first.checked_add(count - 1)?;
     Some(if first == 1 { count.to_string() } else { format!("{first}..{last}") })
-}
-
-/// Quotes a command for a shell. Returns `None` if an argument contains control characters, which a
-/// terminal could interpret.
-pub fn shell_words(command: &[String]) -> Option<Vec<String>> {
-    let is_unsafe = command.iter().any(|word| word.chars().any(char::is_control));
-    (!is_unsafe).then(|| command.iter().map(|word| quote(word)).collect())
-}
-
-/// Quotes an argument for a POSIX shell, if necessary.
-pub fn quote(word: &str) -> String {
-    let plain = |c: char| c.is_alphanumeric() || "-_./=:,+@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }

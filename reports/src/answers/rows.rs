@@ -10,10 +10,10 @@ use wavetank_sim_core::{
 };
 
 use crate::{
+    document::Value,
     report::{LocatedSample, MEDIAN, ProblemKind, Report, Run, Statistic},
     scorecard,
     stats::percentile::Samples,
-    units::human,
 };
 
 /// The times for which users are harmed. If one is still open when the run ends, "never" would read
@@ -61,48 +61,6 @@ const REPEATS: [[&Metric; 2]; 2] = [
 /// The p99 write latency, in nanoseconds, above which a summary shows it. A healthy datacenter takes
 /// a few milliseconds.
 const NOTABLE_LATENCY: u64 = 50_000_000;
-
-/// A value in a summary.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Value {
-    /// A measurement.
-    Exact(f64, Unit),
-    /// The median of a counter.
-    PerRun(f64),
-    /// A mean, in a column of medians.
-    Mean(f64, Unit),
-    /// A time in nanoseconds that was still running when the run ended.
-    Over(u64),
-    /// The same, but its start is unknown.
-    Unfinished,
-    /// A time that does not end, because the cluster is stuck.
-    Never,
-    /// A count of zero.
-    None,
-    /// Nothing was measured.
-    NoData,
-}
-
-impl Value {
-    /// Formats the value. `run_ended` spells out why it is only a lower bound.
-    pub fn text(self, run_ended: bool) -> String {
-        let why = if run_ended { " (run ended)" } else { "" };
-        match self {
-            Self::Exact(value, unit) => human(value, unit),
-            Self::PerRun(count) => format!("{} per run", human(count, Unit::Count)),
-            Self::Mean(value, unit) => format!("avg {}", human(value, unit)),
-            Self::Over(ns) => format!("over {}{why}", human(ns as f64, Unit::Nanoseconds)),
-            Self::Unfinished => "unfinished".to_owned(),
-            Self::Never => "never".to_owned(),
-            Self::None => "none".to_owned(),
-            Self::NoData => crate::report::NO_DATA.to_owned(),
-        }
-    }
-
-    fn time(ns: u64) -> Self {
-        Self::Exact(ns as f64, Unit::Nanoseconds)
-    }
-}
 
 /// One metric in a summary.
 ///
@@ -230,7 +188,10 @@ fn unfinished(report: &Report, metric: &'static Metric) -> [Value; 2] {
     let samples = report.view(metric).samples();
     let open = Samples::new(samples.iter().filter(|sample| sample.value.is_none()).map(elapsed));
     let all = Samples::new(samples.iter().map(|sample| sample.value.or_else(|| elapsed(sample))));
-    [all.percentile(MEDIAN), open.max()].map(|ns| ns.map_or(Value::Unfinished, Value::Over))
+    let median = all.percentile(MEDIAN);
+    // The longest open sample can be shorter than most that ended.
+    [median, open.max().map(|max| max.max(median.unwrap_or(0)))]
+        .map(|ns| ns.map_or(Value::Unfinished, Value::Over))
 }
 
 /// Returns whether the end of the run explains all missing samples. A message must still be pending.

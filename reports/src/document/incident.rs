@@ -10,8 +10,8 @@ use wavetank_sim_core::{
     outcome::{PerformedEntry, Unit},
 };
 
+use super::Value;
 use crate::{
-    answers::Value,
     plots::{FaultLength, PlanFacts, ticks::Axis},
     report::{Report, Run},
     scorecard::metric_label,

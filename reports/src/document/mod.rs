@@ -7,9 +7,11 @@
 mod headline;
 pub(crate) mod html;
 mod incident;
+mod layout;
 pub(crate) mod markdown;
 mod table;
 mod text;
+mod value;
 
 use serde::Serialize;
 use wavetank_sim_core::sanitize::sanitize_plain;
@@ -19,6 +21,7 @@ use crate::{plots::Plot, terminal::Tone};
 pub use headline::{Headline, MetricByRun};
 pub use incident::Incident;
 pub use table::{Cell, Table};
+pub use value::Value;
 
 /// The title of the section that HTML reports show first.
 pub(crate) const LEAD_SECTION: &str = "Scorecard";

@@ -1,4 +1,4 @@
-//! Measures, wraps and truncates terminal text.
+//! Measures, wraps, truncates and quotes terminal text.
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
@@ -82,4 +82,20 @@ pub fn wrap(text: &str, width: usize) -> Vec<String> {
         }
     }
     lines
+}
+
+/// Quotes a command for a shell. Returns `None` if an argument contains control characters, which a
+/// terminal could interpret.
+pub fn shell_words(command: &[String]) -> Option<Vec<String>> {
+    let is_unsafe = command.iter().any(|word| word.chars().any(char::is_control));
+    (!is_unsafe).then(|| command.iter().map(|word| quote(word)).collect())
+}
+
+/// Quotes an argument for a POSIX shell, if necessary.
+pub fn quote(word: &str) -> String {
+    let plain = |c: char| c.is_alphanumeric() || "-_./=:,+@%".contains(c);
+    if !word.is_empty() && word.chars().all(plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
 }

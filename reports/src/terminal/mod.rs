@@ -1,7 +1,6 @@
 //! Building blocks for terminal output: a text buffer, ANSI styles and the tone of a result.
 
 pub(crate) mod bars;
-mod layout;
 pub(crate) mod lines;
 
 use serde::{Deserialize, Serialize};

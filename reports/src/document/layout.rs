@@ -11,14 +11,11 @@
 //! Next: wavetank explain prod.yaml --seed 14                   <- next
 //! ```
 
-use super::{
+use super::{Cell, Table};
+use crate::terminal::{
     TextPage, Tone,
-    lines::{columns, without_controls, wrap},
+    lines::{columns, shell_words, without_controls, wrap},
     style,
-};
-use crate::{
-    answers::next_steps::shell_words,
-    document::{Cell, Table},
 };
 
 /// The space that a column of keys needs, so that most of them fit.

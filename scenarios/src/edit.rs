@@ -236,7 +236,9 @@ mod tests {
                 };
                 let kept = |line: &&str| builtin.text.lines().any(|old| old == *line);
                 let others = changed.lines().filter(|line| !kept(line)).count();
-                assert!(others <= 4, "{}: {changed}", builtin.name);
+                // Resizing changes the line of each group.
+                let groups = nodes.map_or(0, |_| builtin.text.matches("- {name: ").count());
+                assert!(others <= groups.max(4), "{}: {changed}", builtin.name);
             }
         }
     }

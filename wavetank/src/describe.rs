@@ -1,6 +1,6 @@
 //! Describes a plan in plain text for `wavetank check` and for the header of a summary.
 
-use std::collections::BTreeSet;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use crate::{
     Slot,
@@ -55,15 +55,20 @@ pub fn size(cluster: &Cluster) -> String {
         Some(n) => format!("{} and {}", count(n, "server"), count(nodes - n, "client")),
     };
     let zones: BTreeSet<&str> = cluster.groups.iter().filter_map(|group| group.zone()).collect();
+    let stopped = cluster.groups.iter().filter(|group| group.stopped && group.real.is_none());
+    let stopped = match stopped.map(|group| group.nodes).sum() {
+        0 => String::new(),
+        n => format!(" ({} initially stopped)", human(f64::from(n), Unit::Count)),
+    };
     match (cluster.datacenters.len(), zones.len()) {
-        (datacenters @ 2.., _) => format!("{size} in {datacenters} datacenters"),
-        (_, zones @ 2..) => format!("{size} in {zones} zones"),
-        _ => size,
+        (datacenters @ 2.., _) => format!("{size} in {datacenters} datacenters{stopped}"),
+        (_, zones @ 2..) => format!("{size} in {zones} zones{stopped}"),
+        _ => size + &stopped,
     }
 }
 
 /// Describes the timeline in about a line and a half, as in `At 30s, crash zone a (20 nodes).` If
-/// that leaves out events, it prefers the faults to the workload.
+/// that leaves out events, it prefers the longest faults.
 pub fn events(plan: &Plan) -> String {
     let sentence = |entry: &Entry| {
         let when = when(&Entry { duration: None, ..entry.clone() }, plan);
@@ -72,11 +77,13 @@ pub fn events(plan: &Plan) -> String {
         let at = if matches!(entry.when, When::After { .. }) { "" } else { "at " };
         crate::reports::answers::sentence(&format!("{at}{when}, {what}{span}"))
     };
-    let is_workload = |entry: &Entry| {
-        matches!(entry.action, Action::Update { .. } | Action::App { .. } | Action::Serf { .. })
+    let rank = |entry: &Entry| match entry.action {
+        Action::Update { .. } | Action::App { .. } | Action::Serf { .. } => 2,
+        Action::Join { .. } | Action::Restart { .. } | Action::AwaitJoin { .. } => 1,
+        _ => 0,
     };
     let mut entries: Vec<(usize, &Entry)> = plan.timeline.iter().enumerate().collect();
-    entries.sort_by_key(|(_, entry)| is_workload(entry));
+    entries.sort_by_key(|(_, entry)| (rank(entry), Reverse(entry.duration.unwrap_or(Nanos::MAX))));
     let (mut shown, mut length) = (Vec::new(), 0);
     for (place, entry) in entries {
         let sentence = sentence(entry);

@@ -375,7 +375,7 @@ fn serf_memory(plan: &Plan, failures: u64) -> u64 {
 }
 
 /// Estimates how many times a timeline event occurs.
-fn occurrences(plan: &Plan, entry: &Entry) -> u64 {
+pub(crate) fn occurrences(plan: &Plan, entry: &Entry) -> u64 {
     let Some(repeat) = entry.repeat else { return 1 };
     let (RepeatInterval::Fixed(every) | RepeatInterval::Poisson(every)) = repeat.every;
     let (start, _) = first_times(plan, entry);

@@ -13,7 +13,6 @@ use wavetank_protocol::{
 use wavetank_reports::{
     Report,
     answers::headline,
-    document::Incident,
     replay::{Change, LockHistory, RaftHistory, Replay, ReplayedEntry, ServerHistory, Varints},
 };
 use wavetank_sim_core::{
@@ -56,12 +55,14 @@ impl Scenario {
 /// Reruns and records the run of the report's incident, or else of its headline. Returns `None` if
 /// the run is too large or its digest differs from the report's.
 pub fn replay_of_worst_run(report: &Report, scenario: &str) -> Option<Replay> {
-    let incident = Incident::worst(report).map(|(seed, _)| seed);
+    let incident = report.worst_incident().map(|(seed, _)| seed);
     let worst = incident.or_else(|| headline::choose(report).basis.worst)?;
     let run = report.runs.iter().find(|run| run.seed == worst)?;
     let scenario = Scenario::raw("scenario", scenario);
     let members = scenario.check().ok()?.plan.cluster.slots();
-    if report.is_real_time() || members > MAX_MEMBERS || run.effects > MAX_EFFECTS {
+    // A rerun would not stop at the memory limit that ended a run early.
+    let is_repeatable = !report.is_real_time() && report.unfinished.is_empty();
+    if !is_repeatable || members > MAX_MEMBERS || run.effects > MAX_EFFECTS {
         return None;
     }
     scenario.replay(worst).ok().filter(|replay| replay.digest == run.digest)

@@ -21,7 +21,7 @@ use wavetank_sim_core::{
     cluster::Simulation,
     net::{mean_loss, mean_share},
     outcome::{Outcome, Unit},
-    plan::{LinkSpec, Plan},
+    plan::{Action, LinkSpec, Plan},
     threshold::{Threshold, nearest},
     watch::Watch,
 };
@@ -238,6 +238,12 @@ impl Scenario {
             let nodes = f64::from(plan.cluster.slots());
             cost += plan.duration as f64 / 1e9 * nodes * (20.0 + nodes) / 4e6;
         }
+        // Every node handles each message of the workload several times.
+        let workload = plan.timeline.iter().filter(|entry| {
+            matches!(entry.action, Action::Update { .. } | Action::App { .. } | Action::Serf { .. })
+        });
+        let messages: f64 = workload.map(|e| crate::memory::occurrences(plan, e) as f64).sum();
+        cost += messages * f64::from(plan.cluster.slots()) / 5e4;
         let affordable = (BUDGET / cost) as u64;
         let seeds = if wanted <= affordable { wanted.max(FEW) } else { FEW };
         self.set("seeds", seeds.min(affordable).max(1))

@@ -257,8 +257,8 @@ class Page {
     find("runs-title").textContent = `${runs.length} runs: ${headline.basis.help}`;
     this.problems.show(report.problems, text !== this.text);
     find("why").replaceChildren(this.problems.link(headline.basis.metric));
-    find("answers").replaceChildren(...report.answers.flatMap(({ subject, metric, sentences }) =>
-      [make("dt", {}, subject), make("dd", {}, `${sentences.join(" ")} `, this.problems.link(metric))]));
+    find("answers").replaceChildren(...report.answers.flatMap(({ subject, metric, text }) =>
+      [make("dt", {}, subject), make("dd", {}, `${text} `, this.problems.link(metric))]));
     // A new event belongs to the run that the user was watching.
     const picksRun = settled && this.added === undefined, starts = picksRun && this.at === null;
     this.showRun(picksRun ? headline.basis.worst : this.shown);

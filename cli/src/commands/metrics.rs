@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use wavetank::{
-    reports::{Statistic, scorecard::label, terminal::style},
+    reports::{scorecard::metric_label, terminal::style},
     sim_core::{
         metrics::{self, ALL_PROBLEMS, METRICS, Metric, PROBLEMS},
         outcome::Unit,
@@ -84,9 +84,7 @@ fn overview(screen: &Screen) -> String {
         let _ = writeln!(out, "{}", screen.style(style::BOLD, topic));
         for name in names.split(' ') {
             let metric = metrics::metric(name).expect("a declared metric");
-            let label = label(&Statistic::default_for(metric));
-            // The list is about metrics, so it omits the aggregation in "Queue depth, mean".
-            let label = label.split(", ").next().unwrap_or_default();
+            let label = metric_label(metric);
             let unit = screen.style(style::FAINT, unit(metric.unit));
             let _ = writeln!(out, "  {label:<26}{name:<28}{unit}");
         }

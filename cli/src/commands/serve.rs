@@ -290,9 +290,8 @@ impl<'a> Display<'a> {
             [status.bytes_in - last.bytes_in, status.bytes_out - last.bytes_out].map(|bytes| {
                 brief((bytes as f64 / elapsed.as_secs_f64()).round(), Unit::BytesPerSecond)
             });
-        let lag = (status.lag > HARMLESS_LAG)
-            .then(|| format!(", {} behind", brief(status.lag as f64, Unit::Nanoseconds)))
-            .unwrap_or_default();
+        let lag = (status.lag > HARMLESS_LAG).then(|| brief(status.lag as f64, Unit::Nanoseconds));
+        let lag = lag.map(|lag| format!(", {lag} behind")).unwrap_or_default();
         let (simulated, real) = (brief(status.simulated as f64, Unit::Count), status.real);
         let line = log_line(
             time,

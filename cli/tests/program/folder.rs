@@ -105,7 +105,8 @@ fn results_are_printed_even_if_the_directory_cannot_be_written() {
         fs::create_dir(&path).expect("a folder");
         let again = shell.run(&command);
         assert!(again.code == 1 && again.err.contains("cannot write"), "{}", again.err);
-        assert_eq!(again.out.lines().last(), first.out.lines().last(), "{command}");
+        let mut without_report = first.out.lines().filter(|line| !line.starts_with("Report: "));
+        assert_eq!(again.out.lines().last(), without_report.next_back(), "{command}");
         assert!(!again.out.contains("-folder/"), "{}", again.out);
     }
 }

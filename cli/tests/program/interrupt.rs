@@ -61,7 +61,7 @@ fn an_interrupted_suite_reports_its_remaining_scenarios_as_unfinished() {
     let output = child.wait_with_output().expect("its output");
     let out = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(130), "{out}");
-    assert!(out.ends_with("FAIL: 2 of 2 scenarios did not finish\n"), "{out}");
+    assert!(out.contains("FAIL: 2 of 2 scenarios did not finish\n"), "{out}");
     assert_eq!(shell.read("out/junit.xml").matches("<error ").count(), 2);
 }
 

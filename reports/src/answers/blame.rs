@@ -124,21 +124,20 @@ fn by_sample(report: &Report, threshold: &Threshold, wants_less: bool) -> Option
         return None;
     }
     let samples = report.view(threshold.metric).samples();
-    let size = |sample: &&LocatedSample<'_>| sample.value.unwrap_or(u64::MAX);
+    let beyond = |s: &&LocatedSample<'_>| {
+        !threshold.op.holds(s.value.map_or(f64::INFINITY, |value| value as f64), threshold.value)
+    };
     // Break ties in favor of the lowest seed.
     let worst = if wants_less {
-        samples.iter().rev().max_by_key(size)?
+        samples.iter().rev().max_by_key(|s| (beyond(s), s.at_least.unwrap_or(u64::MAX)))?
     } else {
-        samples.iter().min_by_key(size)?
+        samples.iter().min_by_key(|s| s.value.unwrap_or(u64::MAX))?
     };
     let origin = worst.origin;
     let what = match (origin.subject.as_str(), origin.occurrence.as_str()) {
         ("", "") => return None,
         ("", occurrence) => occurrence,
         (subject, _) => subject,
-    };
-    let beyond = |s: &&LocatedSample<'_>| {
-        !threshold.op.holds(s.value.map_or(f64::INFINITY, |value| value as f64), threshold.value)
     };
     let more = match samples.iter().filter(beyond).count() {
         0 | 1 => String::new(),

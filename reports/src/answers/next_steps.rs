@@ -85,22 +85,21 @@ impl RunLocation {
     }
 }
 
-/// Returns the location to investigate: the run with the worst problem, or else the cause of a failed
-/// threshold.
+/// Returns the location to investigate: the cause of a failed threshold, or else the run with the
+/// worst problem.
 fn worst_location(report: &Report) -> Option<RunLocation> {
     let in_run = |seed| RunLocation { seed, ..RunLocation::default() };
-    if let Some(worst) = report.problems().first() {
-        return Some(in_run(worst.seed));
-    }
+    let failed = report.thresholds.iter().filter(|t| !t.passed && !t.fails_only_strictly());
     // `explain` has nothing to say about bandwidth.
-    let mut failed = report.thresholds.iter().filter(|t| !t.passed && !t.fails_only_strictly());
-    let verdict = failed.find(|t| t.unit() != Unit::BytesPerSecond)?;
-    blame::find(report, verdict).location.or_else(|| blame::seed(report, verdict).map(in_run))
+    let of_threshold = failed.filter(|t| t.unit() != Unit::BytesPerSecond).find_map(|verdict| {
+        blame::find(report, verdict).location.or_else(|| blame::seed(report, verdict).map(in_run))
+    });
+    of_threshold.or_else(|| report.problems().first().map(|worst| in_run(worst.seed)))
 }
 
 /// Returns a `--seeds` value that is likely to settle the verdict. If any threshold fails, passing
 /// thresholds are ignored because they cannot change the verdict.
-pub(super) fn seeds_to_decide(report: &Report) -> Option<String> {
+pub(crate) fn seeds_to_decide(report: &Report) -> Option<String> {
     let deciding = report.thresholds.iter().filter(|t| t.passed == report.passed());
     let more = deciding.filter_map(|t| t.more_seeds).max()?;
     let all = report.runs.len() as u64 + more;

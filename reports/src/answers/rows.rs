@@ -1,9 +1,6 @@
 //! The rows of a summary: which metrics it shows, and their values.
 
-use std::collections::BTreeSet;
-
 use wavetank_sim_core::{
-    expectation::Tally,
     metrics::{self, Component, METRICS, Metric},
     outcome::{MetricKind, Unit},
     threshold::Aggregate,
@@ -11,20 +8,14 @@ use wavetank_sim_core::{
 
 use crate::{
     document::Value,
-    report::{LocatedSample, MEDIAN, ProblemKind, Report, Run, Statistic},
+    report::{MEDIAN, OUTAGES, ProblemCase, ProblemKind, Report, Run, Statistic},
     scorecard,
     stats::percentile::Samples,
 };
 
-/// The times for which users are harmed. If one is still open when the run ends, "never" would read
-/// as if it had not happened.
-const OUTAGES: [&Metric; 5] = [
-    &metrics::WRITES_OUTAGE,
-    &metrics::DNS_STALE_TIME,
-    &metrics::DNS_MISSING_TIME,
-    &metrics::LOCKS_OVERLAP_TIME,
-    &metrics::LEADER_DOWNTIME,
-];
+/// The times of harm other than the [`OUTAGES`]. If one is still open when the run ends, "never"
+/// would read as if it had not happened.
+const OTHER_HARM: [&Metric; 2] = [&metrics::LOCKS_OVERLAP_TIME, &metrics::LEADER_DOWNTIME];
 
 /// The times that come before the counts of what went wrong.
 const FIRST: [&Metric; 7] = [
@@ -110,19 +101,19 @@ impl Row {
     /// Returns whether every summary shows the row.
     pub fn is_pinned(&self) -> bool {
         let pinned = [&metrics::CONVERGENCE, &metrics::FALSE_POSITIVES, &metrics::BANDWIDTH_NODE];
-        self.equal.iter().chain([&self.metric]).any(|metric| pinned.contains(metric))
+        is_outage(self.metric)
+            || self.equal.iter().chain([&self.metric]).any(|m| pinned.contains(m))
     }
 
     pub(super) fn of_problem(report: &Report, kind: &ProblemKind<'_>) -> Self {
         let longest = |run: &Run| {
             let own = run.problems.iter().filter(|problem| problem.metric == kind.metric.name);
-            own.map(|problem| (problem.until.is_none(), problem.duration)).max()
+            own.map(|problem| (problem.duration, problem.until.is_none())).max()
         };
-        // A period that is still open is worse than any that ended.
-        let mut periods: Vec<(bool, u64)> = report.runs.iter().filter_map(longest).collect();
+        let mut periods: Vec<(u64, bool)> = report.runs.iter().filter_map(longest).collect();
         periods.sort_unstable();
         let row = if let Some(&max) = periods.last() {
-            let value = |(is_open, ns)| if is_open { Value::Over(ns) } else { Value::time(ns) };
+            let value = |(ns, is_open)| if is_open { Value::Over(ns) } else { Value::time(ns) };
             Self::new(kind.metric, value(periods[(periods.len() - 1) / 2]), Some(value(max)))
         } else {
             let counts = report.view(kind.metric).counts().into_iter().map(|run| run.0 as f64);
@@ -174,41 +165,41 @@ impl Row {
     }
 }
 
+/// Returns whether a metric is a time for which users are harmed.
+pub(super) fn is_outage(metric: &Metric) -> bool {
+    OUTAGES.contains(&metric) || OTHER_HARM.contains(&metric)
+}
+
 /// Returns the median and the maximum of a time, for the case that they depend on missing samples.
 fn unfinished(report: &Report, metric: &'static Metric) -> [Value; 2] {
-    if !OUTAGES.contains(&metric) && !came_too_late(report, metric) {
+    if !is_outage(metric) && !came_too_late(report, metric) {
         return [Value::Never; 2];
     }
-    let elapsed = |sample: &LocatedSample<'_>| {
-        // A total has no start, and neither has a sample that was stored in a group.
-        let start = Some(sample.origin.time_ns).filter(|start| *start > 0)?;
-        let run = report.runs.iter().find(|run| run.seed == sample.seed)?;
-        Some(run.simulated_ns.saturating_sub(start))
-    };
-    let samples = report.view(metric).samples();
-    let open = Samples::new(samples.iter().filter(|sample| sample.value.is_none()).map(elapsed));
-    let all = Samples::new(samples.iter().map(|sample| sample.value.or_else(|| elapsed(sample))));
-    let median = all.percentile(MEDIAN);
-    // The longest open sample can be shorter than most that ended.
-    [median, open.max().map(|max| max.max(median.unwrap_or(0)))]
-        .map(|ns| ns.map_or(Value::Unfinished, Value::Over))
+    let all = Samples::new(report.view(metric).samples().iter().map(|sample| sample.at_least));
+    [all.percentile(MEDIAN), all.max()].map(|ns| ns.map_or(Value::Unfinished, Value::Over))
 }
 
 /// Returns whether the end of the run explains all missing samples. A message must still be pending.
-/// A state, such as a wrong member list, is stuck only if its run ends with an overdue problem.
+/// A state, such as a wrong member list, is stuck only if it outlasts the deadline of a related
+/// problem that does not end either.
 fn came_too_late(report: &Report, metric: &'static Metric) -> bool {
-    let is_state = metric.families.is_empty()
-        || matches!(metric.component, Component::Servers | Component::Dns | Component::Locks);
-    if !is_state {
-        let is_only_pending = |t: &Tally| t.pending > 0 && t.missed + t.superseded == 0;
-        return report.view(metric).expectations().0.iter().any(|(_, t)| is_only_pending(t));
+    let of_servers =
+        |m: &Metric| matches!(m.component, Component::Servers | Component::Dns | Component::Locks);
+    let view = report.view(metric);
+    if !metric.families.is_empty() && !of_servers(metric) {
+        let tallies = view.expectations().0;
+        return tallies.iter().any(|(_, t)| t.pending > 0)
+            && tallies.iter().all(|(_, t)| t.missed + t.superseded == 0);
     }
-    let cases = report.problems().into_iter().flat_map(|kind| kind.cases);
-    let overdue =
-        cases.filter(|c| c.until.is_none() && c.deadline.is_some_and(|d| Some(d) < c.duration));
-    let stuck: BTreeSet<u64> = overdue.map(|case| case.seed).collect();
-    let mut runs = report.runs.iter().filter(|run| stuck.contains(&run.seed));
-    runs.all(|run| run.worst_value(metric) != Some(f64::INFINITY))
+    let related = report.problems().into_iter().filter(|kind| {
+        of_servers(kind.metric) == of_servers(metric) && kind.metric != &metrics::UDP_CHECK
+    });
+    let open: Vec<_> = related.flat_map(|kind| kind.cases).filter(|c| c.until.is_none()).collect();
+    !view.samples().iter().filter(|sample| sample.value.is_none()).any(|sample| {
+        let waited = |case: &ProblemCase<'_>| case.duration.min(sample.at_least.or(case.duration));
+        open.iter()
+            .any(|c| c.seed == sample.seed && c.deadline.is_some_and(|d| Some(d) < waited(c)))
+    })
 }
 
 /// Returns the rows other than problems, most important first.
@@ -244,8 +235,12 @@ pub(super) fn results(report: &Report, problems: &[ProblemKind<'_>]) -> Vec<Row>
                 && matches!(row.max, Some(Value::Exact(..)))
                 && texts(other) == texts(&row)
         };
+        // Without writers, only the time without a leader shows an outage.
+        let is_only_sign = row.metric == &metrics::LEADER_DOWNTIME
+            && rows.iter().all(|other| other.metric != &metrics::WRITES_OUTAGE);
         let is_detail = DETAILS.contains(&row.metric)
             && row.metric != &metrics::WRITES_LATENCY
+            && !is_only_sign
             && (row.max != Some(Value::Never) || rows.iter().any(|other| other.max == row.max));
         match rows.iter_mut().filter(|_| is_time(&row)).find(is_same) {
             Some(_) if is_detail => {}

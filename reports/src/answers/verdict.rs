@@ -2,7 +2,7 @@
 
 use wavetank_sim_core::{metrics, threshold::Aggregate};
 
-use super::{Row, Tone, Value, blame, next_steps::seeds_to_decide};
+use super::{Row, Tone, Value, blame, next_steps::seeds_to_decide, rows::is_outage};
 use crate::{
     document::{Cell, Table},
     report::{Report, ThresholdVerdict},
@@ -25,24 +25,42 @@ pub(super) fn of(
     } else if failed > 0 {
         return (Tone::Bad, format!("{failed} of {thresholds} failed"));
     }
-    // An outage that ends within the protocol's deadline is no problem, but users notice it.
-    let outage = results.iter().find(|row| row.metric == &metrics::WRITES_OUTAGE);
-    let outage =
-        outage.and_then(|row| Some(format!("a write outage (max {})", row.max?.text(false))));
-    let stuck = results.iter().find(|row| row.max == Some(Value::Never) && row.metric.is_guarded());
-    let stuck =
-        stuck.map(|row| plural(number(report.occurrences(row.metric)), row.metric.wording().noun));
-    let found = match (problems.len(), warnings) {
-        (0, 0) => outage.or(stuck),
-        (0, warnings) => Some(plural(warnings, "warning")),
-        (problems, _) => Some(plural(problems, "problem")),
+    let found = match problems.len() {
+        0 => outage(results).or_else(|| {
+            let is_stuck = |row: &&Row| row.max == Some(Value::Never) && row.metric.is_guarded();
+            let metric = results.iter().find(is_stuck)?.metric;
+            Some(plural(number(report.occurrences(metric)), metric.wording().noun))
+        }),
+        problems => Some(plural(problems, "problem")),
     };
+    let warnings = (warnings > 0).then(|| plural(warnings, "warning"));
+    let found = found.into_iter().chain(warnings).reduce(|a, b| format!("{a} and {b}"));
     match (all.len(), found) {
         (0, None) => (Tone::Plain, "no problems found".to_owned()),
         (0, Some(found)) => (Tone::Plain, format!("finished with {found}")),
         (n, None) => (Tone::Good, format!("{n} of {thresholds} met; no problems found")),
         (n, Some(found)) => (Tone::Good, format!("{n} of {thresholds} met, with {found}")),
     }
+}
+
+/// Names an outage that is no problem, because the protocol's deadline has not passed. Users notice
+/// it all the same.
+fn outage(results: &[Row]) -> Option<String> {
+    results.iter().filter(|row| is_outage(row.metric) && !row.is_detail).find_map(|row| {
+        let max = row.max?.text(false);
+        match row.max? {
+            _ if row.metric == &metrics::WRITES_OUTAGE => {
+                Some(format!("a write outage (max {max})"))
+            }
+            Value::Exact(..) if row.metric == &metrics::LEADER_DOWNTIME => {
+                Some(format!("up to {max} without a leader"))
+            }
+            Value::Over(_) | Value::Unfinished => {
+                Some(format!("an ongoing outage ({})", row.metric.name))
+            }
+            _ => None,
+        }
+    })
 }
 
 /// Returns the table of thresholds.
@@ -56,7 +74,7 @@ pub(crate) fn thresholds(report: &Report) -> Table {
 }
 
 /// Describes the measured value, and where a failure occurred.
-fn actual(report: &Report, verdict: &ThresholdVerdict) -> String {
+pub fn actual(report: &Report, verdict: &ThresholdVerdict) -> String {
     let Some(threshold) = verdict.threshold() else { return verdict.found() };
     let view = report.view(threshold.metric);
     let is_total = threshold.aggregate == Aggregate::Count && report.runs.len() > 1;
@@ -65,10 +83,12 @@ fn actual(report: &Report, verdict: &ThresholdVerdict) -> String {
         None if verdict.by_seed.is_empty() => return verdict.note.clone(),
         None => {
             let max = Row::of(report, threshold.metric).and_then(|row| row.max);
-            let max = max.map_or_else(|| verdict.found(), |max| max.text(true));
-            match [view.missing(), view.count()].map(number) {
-                [_, all] if all == "1" => max,
-                [some, all] => format!("{max} in {some} of {all}"),
+            match (max, [view.missing(), view.count()].map(number)) {
+                (None, _) => verdict.found(),
+                (Some(Value::Never), [some, all]) if all != "1" => {
+                    format!("never in {some} of {all}")
+                }
+                (Some(max), _) => max.text(true),
             }
         }
         Some(actual) if is_total && actual.value() > 0.0 => format!("{} in total", verdict.found()),

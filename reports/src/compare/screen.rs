@@ -129,8 +129,9 @@ impl Comparison {
         page.sections(&self.table());
         page.section(&self.threshold_table());
         let checks = self.conditions.iter().map(|check| {
-            let (mark, tone) = if check.passed { ("✓", Tone::Good) } else { ("✗", Tone::Bad) };
-            vec![Cell::new(format!("{mark} {}", check.condition), tone), check.why.as_str().into()]
+            let tone = if check.passed { Tone::Good } else { Tone::Bad };
+            let name = Cell::new(format!("{} {}", tone.mark().0, check.condition), tone);
+            vec![name, check.why.as_str().into()]
         });
         page.section(&Table::new(&["Regression checks", ""], checks));
         let all = plural(self.conditions.len(), "regression check");

@@ -1,7 +1,5 @@
 //! The picture at the top of a run report: the faults and outages of one run on a shared time axis.
 
-use std::cmp::Reverse;
-
 use indexmap::IndexMap;
 use serde::Serialize;
 use wavetank_protocol::Nanos;
@@ -13,18 +11,11 @@ use wavetank_sim_core::{
 use super::Value;
 use crate::{
     plots::{FaultLength, PlanFacts, ticks::Axis},
-    report::{Report, Run},
+    report::{OUTAGES, Report, Run},
     scorecard::metric_label,
     units::{capitalized, human, plural, time},
 };
 
-/// The times for which clients are harmed, even if no health check fails. The worst comes first.
-const OUTAGES: [&Metric; 4] = [
-    &metrics::WRITES_OUTAGE,
-    &metrics::LOCKS_FAILOVER_TIME,
-    &metrics::DNS_STALE_TIME,
-    &metrics::DNS_MISSING_TIME,
-];
 /// The times that the cluster takes to react to a fault.
 const REACTIONS: [&Metric; 3] =
     [&metrics::LEADER_ELECTION_TIME, &metrics::DETECTION_ALL, &metrics::HEAL];
@@ -60,21 +51,9 @@ struct Lane {
 }
 
 impl Incident {
-    /// Returns the seed with the worst problem, or else with the longest outage, and its metric.
-    pub fn worst(report: &Report) -> Option<(u64, &'static Metric)> {
-        let outage = |&metric: &&'static Metric| {
-            let samples = report.view(metric).samples().into_iter();
-            let (length, Reverse(seed)) =
-                samples.map(|s| (s.value.unwrap_or(Nanos::MAX), Reverse(s.seed))).max()?;
-            (length > 0).then_some((seed, metric))
-        };
-        let problem = report.problems().first().map(|worst| (worst.seed, worst.metric));
-        problem.or_else(|| OUTAGES.iter().find_map(outage))
-    }
-
-    /// Describes the [worst](Self::worst) run. Returns `None` if no run has a problem or an outage.
+    /// Describes the [worst](Report::worst_incident) run. Returns `None` if no run has a problem or an outage.
     pub(super) fn new(report: &Report, plan_facts: &PlanFacts) -> Option<Self> {
-        let (seed, worst) = Self::worst(report)?;
+        let (seed, worst) = report.worst_incident()?;
         let run = report.runs.iter().find(|run| run.seed == seed)?;
         let mut lanes = faults(run, plan_facts);
         let omitted_faults = lanes.len().saturating_sub(MAX_FAULTS);
@@ -82,11 +61,11 @@ impl Incident {
         for kind in &report.problems() {
             let Some(count) = run.count(kind.metric).filter(|count| *count > 0) else { continue };
             let cases = kind.cases.iter().filter(|case| case.seed == seed);
-            let longest = cases.clone().filter_map(|c| Some((c.until.is_none(), c.duration?)));
+            let longest = cases.clone().filter_map(|c| Some((c.duration?, c.until.is_none())));
             let note = match longest.max() {
                 None => plural(count, "time"),
-                Some((true, length)) => Value::Over(length).text(true),
-                Some((false, length)) => up_to(length, count > 1),
+                Some((length, true)) => Value::Over(length).text(true),
+                Some((length, false)) => up_to(length, count > 1),
             };
             let periods = cases.map(|c| (c.from, c.duration.map_or(Some(c.from), |_| c.until)));
             lanes.push(Lane::new("problem", &metric_label(kind.metric), note, periods.collect()));
@@ -144,12 +123,11 @@ fn samples(kind: &'static str, run: &Run, metric: &'static Metric) -> Option<Lan
     let starts = run.origins.get(metric.name)?.iter().map(|origin| origin.time_ns);
     let all: Vec<_> = starts.zip(lengths).filter(|(_, length)| *length != Some(0)).collect();
     let rank = |&(from, length): &(Nanos, Option<Nanos>)| {
-        (length.is_none(), length.unwrap_or(run.simulated_ns.saturating_sub(from)))
+        (length.unwrap_or(run.simulated_ns.saturating_sub(from)), length.is_none())
     };
     let note = match all.iter().map(rank).max()? {
-        (true, elapsed) if kind == "outage" => Value::Over(elapsed).text(true),
-        (true, _) => Value::Unfinished.text(true),
-        (false, longest) => up_to(longest, all.len() > 1),
+        (elapsed, true) => Value::Over(elapsed).text(true),
+        (longest, false) => up_to(longest, all.len() > 1),
     };
     let periods = all.iter().map(|&(from, length)| (from, length.map(|l| from.saturating_add(l))));
     Some(Lane::new(kind, &metric_label(metric), note, periods.collect()))

@@ -4,6 +4,7 @@
 //! text, Markdown or HTML. Terminal summaries do not use this model; each kind of report has its
 //! own.
 
+mod dissemination;
 mod headline;
 pub(crate) mod html;
 mod incident;

@@ -88,7 +88,9 @@ fn summary(
     }
     page.conclude(overview.tone, &overview.verdict);
     let caveat = verdict::caveat(report);
-    caveat.iter().for_each(|caveat| page.paragraph(0, style::NONE, caveat));
+    if let Some(caveat) = &caveat {
+        page.paragraph(0, style::NONE, caveat);
+    }
     let steps = next_steps::steps(report, options.scenario.as_deref());
     // The caveat already says how to confirm the verdict.
     if let Some(step) = steps.first().filter(|step| caveat.is_none() || step.command[1] != "run") {

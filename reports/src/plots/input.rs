@@ -11,7 +11,6 @@ use wavetank_sim_core::{
 };
 
 use crate::{
-    document::Incident as IncidentPicture,
     report::dissemination::Curves,
     report::{Report, Run, RunMetric},
     stages::Stages,
@@ -214,7 +213,7 @@ pub struct Inputs<'a> {
 impl<'a> Inputs<'a> {
     /// Collects the plot data from a report.
     pub fn new(report: &'a Report, plan_facts: PlanFacts) -> Self {
-        let seed = IncidentPicture::worst(report).map(|(seed, _)| seed);
+        let seed = report.worst_incident().map(|(seed, _)| seed);
         // Nodes that learn of a restart by joining leave nothing to plot.
         let takes_time = |all: &Curves| all.curves.iter().any(|curve| curve.points.len() > 1);
         let mut inputs = Self {

@@ -5,14 +5,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use wavetank_protocol::Nanos;
-use wavetank_sim_core::{expectation::Deadline, plan::Plan};
 
 use super::{GroupedSamples, Report, Run, RunCurve};
-use crate::{
-    document::{Cell, Table},
-    stats::quantile,
-    units::time,
-};
+use crate::stats::quantile;
 
 /// The name of the CSV file in a results directory.
 pub const CSV_FILE: &str = "dissemination.csv";
@@ -21,7 +16,7 @@ pub const CSV_HEADER: &str = "setting,message,time_ns,reached,reached_p10,reache
 
 /// The curve name, the noun and the metric prefix of each kind of message. The first kind that a run
 /// has is plotted.
-const MESSAGES: [(&str, &str, &str); 7] = [
+pub(crate) const MESSAGES: [(&str, &str, &str); 7] = [
     ("silence", "silence", "silences"),
     ("ring", "ring change", "ring"),
     ("endpoint", "container", "endpoints"),
@@ -126,40 +121,6 @@ impl Curves {
         (!curves.is_empty()).then(|| Self { message: message.to_owned(), curves })
     }
 
-    /// Returns a table of the times by which fractions of all deliveries have happened.
-    pub fn pooled_table(&self) -> Table {
-        let row = |curve: &Curve| {
-            let times = [0.5, 0.9, 0.99, 0.999].map(|fraction| {
-                or_never(curve.points.iter().find(|p| p.reached >= fraction).map(|p| p.time_ns))
-            });
-            [curve.label.as_str().into()].into_iter().chain(times).collect()
-        };
-        let head = ["Deliveries completed", ">50%", ">90%", ">99%", ">99.9%"];
-        Table::new(&head, self.curves.iter().map(row))
-    }
-
-    /// Returns a table of the median times in which a message reaches fractions of the nodes.
-    /// `sources` has the label, the plan and the report of each setting.
-    pub fn table(&self, sources: &[(String, &Plan, &Report)]) -> Table {
-        let prefix = MESSAGES.iter().find(|kind| kind.1 == self.message).unwrap_or(&MESSAGES[0]).2;
-        // Queries are never synced, and the other messages have further ways to catch up.
-        let has_syncs = ["dissemination", "event"].contains(&prefix);
-        let row = |(label, plan, report): &(String, &Plan, &Report)| {
-            let views = [50, 90, 100].map(|percent| report.metric(&format!("{prefix}.t{percent}")));
-            let due = |c| Deadline::gossip(c, c.retransmit_mult, plan.cluster.slots()).due;
-            let silence = plan.cluster.configs.iter().map(due).max().unwrap_or(0);
-            let waited = 100.0 * report.stalled(&self.message, silence);
-            let digits =
-                usize::from(waited > 0.0 && waited < 1.0 || waited > 99.0 && waited < 100.0);
-            let mut row = vec![Cell::from(label.as_str())];
-            row.extend(views.iter().map(|view| or_never(view.median())));
-            row.extend(has_syncs.then(|| format!("{waited:.digits$}%").into()));
-            (views[0].count() > 0).then_some(row)
-        };
-        let head = ["Median time to reach", ">50%", ">90%", ">100%", ">push/pull"];
-        Table::new(&head[..4 + usize::from(has_syncs)], sources.iter().filter_map(row))
-    }
-
     /// Parses the output of [`Self::csv`].
     ///
     /// # Errors
@@ -190,7 +151,7 @@ impl Report {
     /// Returns the fraction of messages whose gossip died out before it reached all nodes. A node
     /// sends a message a limited number of times, so gossip has ended once no node has received it
     /// for `silence`.
-    fn stalled(&self, message: &str, silence: Nanos) -> f64 {
+    pub(crate) fn stalled(&self, message: &str, silence: Nanos) -> f64 {
         let (mut stalled, mut all) = (0_u32, 0_u32);
         for (run, delays) in delays(self).iter().filter(|(_, delays)| delays.message == message) {
             for &(pause, stuck) in &delays.pauses {
@@ -201,10 +162,6 @@ impl Report {
         }
         f64::from(stalled) / f64::from(all.max(1))
     }
-}
-
-fn or_never(ns: Option<Nanos>) -> Cell {
-    ns.map_or_else(|| "never".to_owned(), time).into()
 }
 
 /// Parses a CSV row into the setting, the message noun and the step.

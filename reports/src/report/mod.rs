@@ -32,7 +32,7 @@ pub(crate) use evidence::excuses;
 pub use evidence::{Expectations, NO_DATA};
 pub use number::Number;
 pub(crate) use number::whole;
-pub(crate) use problems::FLAPPING_INPUTS;
+pub(crate) use problems::{FLAPPING_INPUTS, OUTAGES};
 pub use problems::{ProblemCase, ProblemKind};
 pub use statistic::Statistic;
 pub use view::{LocatedSample, MetricView};

@@ -18,6 +18,14 @@ pub(crate) const FLAPPING_INPUTS: [&Metric; 4] = [
     &metrics::PACKETS_BLOCKED,
 ];
 
+/// The times for which clients are harmed, even if no health check fails. The worst comes first.
+pub(crate) const OUTAGES: [&Metric; 4] = [
+    &metrics::WRITES_OUTAGE,
+    &metrics::LOCKS_FAILOVER_TIME,
+    &metrics::DNS_STALE_TIME,
+    &metrics::DNS_MISSING_TIME,
+];
+
 /// A kind of problem that occurred in the runs of a report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProblemKind<'a> {
@@ -115,7 +123,7 @@ impl Report {
             let &(_, most) = counts.iter().min_by_key(|(count, _)| Reverse(*count))?;
             let mut cases: Vec<_> = self.runs.iter().flat_map(|run| run.cases(metric)).collect();
             cases.sort_by_key(|(time, c)| {
-                (c.until.is_some(), Reverse((*time, c.count)), c.seed, c.from)
+                (Reverse(*time), c.until.is_some(), Reverse(c.count), c.seed, c.from)
             });
             Some(ProblemKind {
                 metric,
@@ -126,6 +134,18 @@ impl Report {
             })
         };
         PROBLEMS.iter().filter_map(kind).collect()
+    }
+
+    /// Returns the seed with the worst problem, or else with the longest outage, and its metric.
+    pub fn worst_incident(&self) -> Option<(u64, &'static Metric)> {
+        let outage = |&metric: &&'static Metric| {
+            let samples = self.view(metric).samples().into_iter();
+            let (length, Reverse(seed)) =
+                samples.map(|s| (s.at_least.unwrap_or(u64::MAX), Reverse(s.seed))).max()?;
+            (length > 0).then_some((seed, metric))
+        };
+        let problem = self.problems().first().map(|worst| (worst.seed, worst.metric));
+        problem.or_else(|| OUTAGES.iter().find_map(outage))
     }
 
     /// Returns whether the report has a metric that matters in its scenario. For example, a single

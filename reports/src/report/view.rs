@@ -34,6 +34,9 @@ pub struct LocatedSample<'a> {
     pub origin: &'a Origin,
     /// The value, or `None` if the measured event never completed.
     pub value: Option<u64>,
+    /// The value, or else the time from the start of the event to the end of the run. It is `None`
+    /// if the start is unknown.
+    pub at_least: Option<u64>,
 }
 
 impl Report {
@@ -107,7 +110,12 @@ impl<'a> MetricView<'a> {
             let Some(metric) = run.metrics.get(self.metric.name) else { continue };
             let origins = run.origins.get(self.metric.name).map_or(&[][..], Vec::as_slice);
             let origins = origins.iter().chain(std::iter::repeat(UNKNOWN_ORIGIN));
-            let located = |(value, origin)| LocatedSample { seed: run.seed, origin, value };
+            let located = |(value, origin): (Option<u64>, &'a Origin)| {
+                // A total has no start, and neither has a sample that was stored in a group.
+                let start = Some(origin.time_ns).filter(|start| *start > 0);
+                let at_least = value.or(start.map(|start| run.simulated_ns.saturating_sub(start)));
+                LocatedSample { seed: run.seed, origin, value, at_least }
+            };
             all.extend(metric.samples().zip(origins).map(located));
         }
         all

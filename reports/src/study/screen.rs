@@ -216,7 +216,7 @@ impl StudySummary<'_> {
             _ if unfinished.0 > 0 => (Tone::Bad, unfinished.1),
             (false, _) if problems.0 == 0 => (Tone::Plain, format!("no problems in {all}")),
             (false, _) => (Tone::Plain, problems.1),
-            (true, 0) => (Tone::Bad, passes.1),
+            // Failed thresholds are results of a sweep, and do not make it fail.
             (true, count) if count < points.len() => (Tone::Plain, passes.1),
             (true, _) => (Tone::Good, passes.1),
         }
@@ -228,10 +228,8 @@ impl StudySummary<'_> {
         let points = &self.study.points;
         let (mut parts, mut matching) = (Vec::new(), Vec::from_iter(points));
         for (i, key) in self.keys.iter().enumerate() {
-            let mut values: Vec<&str> = Vec::new();
-            for value in some.iter().map(|&point| points[point].values[i].as_str()) {
-                values.extend(Some(value).filter(|value| !values.contains(value)));
-            }
+            let values = some.iter().map(|&point| points[point].values[i].as_str());
+            let values = Vec::from_iter(values.collect::<indexmap::IndexSet<_>>());
             let before = matching.len();
             matching.retain(|point| values.contains(&point.values[i].as_str()));
             let (last, others) = values.split_last()?;

@@ -253,10 +253,10 @@ metrics! {
         "real agent failures" "times that a real agent was declared dead" }
     REAL_BANDWIDTH_SENT "real.bandwidth.sent" {
         Gauge BytesPerSecond RealAgents Lower [] [] None Diagnostic
-        "real agent outbound bandwidth" "payload bytes sent per real agent per second" }
+        "real agent send rate" "payload bytes sent per real agent per second" }
     REAL_BANDWIDTH_RECEIVED "real.bandwidth.received" {
         Gauge BytesPerSecond RealAgents Lower [] [] None Diagnostic
-        "real agent inbound bandwidth" "payload bytes received per real agent per second" }
+        "real agent receive rate" "payload bytes received per real agent per second" }
     REAL_LAG "real.lag" { Gauge Nanoseconds RealAgents Lower [Max] [] None
         Symptom(Unlisted "Simulation lag" "the simulation fell behind the clock"
             "times may be inflated")

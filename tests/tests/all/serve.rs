@@ -208,7 +208,10 @@ fn a_partitioned_agent_is_declared_dead_and_recovers() {
     let split = report.runs[0].happened.iter().find(|h| h.action == "partition").unwrap().at;
     assert!(agent.suspicions.iter().any(|s| s.refuted_ns > Some(split + 5_000_000_000)));
     let text = report.render(Format::Text, &RenderOptions::default());
-    assert!(text.starts_with("t: 20 nodes, ") && text.contains("web (dead)"), "{text}");
+    assert!(
+        text.starts_with("t: memberlist-lan, 20 nodes") && text.contains("web (dead)"),
+        "{text}"
+    );
     assert!(!text.contains("--seed"), "{text}");
 }
 

@@ -501,7 +501,7 @@ impl<'a> Search<'a> {
         }
         let (worst, runs) = changes.iter().max_by(|a, b| a.0.factor().total_cmp(&b.0.factor()))?;
         Some(if worst.factor() >= scorecard::LARGE {
-            format!("{} in {runs} runs", worst.brief())
+            format!("{} in {}", worst.brief(), crate::reports::units::plural(runs, "run"))
         } else {
             "the search found no safe gain".to_owned()
         })

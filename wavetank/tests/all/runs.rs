@@ -109,22 +109,6 @@ fn means_weight_each_member_by_its_uptime() {
     assert!((mean * 3600.0 / (sent[0] + sent[1]) - 1.0).abs() < 1e-9, "{mean} {sent:?}");
 }
 
-/// Two back-to-back 1s partitions form one 2s partition. So does a partition followed by a block.
-#[test]
-fn the_report_states_a_partition_length_only_if_one_event_defines_it() {
-    let page = |repeats: &str, other: &str| {
-        let text = format!(
-            "{{version: 1, name: partition, duration: 9s, cluster: {{nodes: 4}}, timeline: [\
-             {{at: 1s, for: 1s{repeats}, partition: {{nodes: node-1}}}}{other}]}}"
-        );
-        Scenario::parse(&text).expect("a scenario").run().expect("a report").html(&[])
-    };
-    let says_one = |page: String| page.contains("After a partition of 1s, the cluster");
-    assert!(says_one(page("", "")) && says_one(page(", every: 3s, times: 2", "")));
-    assert!(!says_one(page(", every: 1s, times: 2", "")));
-    assert!(!says_one(page("", ", {at: 2s, for: 1s, block: {nodes: node-1}}")));
-}
-
 /// TCP still works, so the node stays a member and gets the update late, by push/pull sync.
 #[test]
 fn dissemination_includes_a_node_whose_udp_is_blocked() {

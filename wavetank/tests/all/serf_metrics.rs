@@ -1,6 +1,6 @@
 //! End-to-end tests of the Serf metrics.
 
-use wavetank::{Format, RenderOptions, Scenario, ScenarioReport};
+use wavetank::{Scenario, ScenarioReport};
 
 /// Builds a scenario from these parts and runs it.
 pub fn run(cluster: &str, duration: &str, timeline: &str) -> ScenarioReport {
@@ -44,12 +44,14 @@ fn a_report_lists_agents_that_quit_after_a_name_conflict() {
              {{name: late, nodes: 1, start: stopped}}]}}"
         );
         let join = "  - {at: 5s, join: {nodes: late-0, name_of: a-0}}\n";
-        run(&cluster, "30s", join).render(Format::Json, &RenderOptions::default())
+        let report = run(&cluster, "30s", join);
+        let exits = &report.problems()[0];
+        format!("{}: {}", exits.count, exits.worst())
     };
     // Without a third node, both agents quit.
     let (both, newcomer) = (quits(1), quits(5));
-    assert!(both.contains("\"2 in this run; worst: a-0: name conflict"), "{both}");
-    assert!(newcomer.contains("\"1 in this run; worst: late-0: name conflict"), "{newcomer}");
+    assert!(both.starts_with("2: a-0: name conflict"), "{both}");
+    assert!(newcomer.starts_with("1: late-0: name conflict"), "{newcomer}");
 }
 
 #[test]

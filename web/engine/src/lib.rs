@@ -235,8 +235,7 @@ fn report(text: &str, runs: &str, name: &str, before: Option<&Before>) -> Result
         json!({
             "subject": row.label,
             "metric": row.metric.name,
-            "tone": if row.runs.is_some() { "bad" } else { "plain" },
-            "sentences": [format!("{}{max}{runs}", row.median.text(false))],
+            "text": format!("{}{max}{runs}", row.median.text(false)),
         })
     });
     Ok(json!({

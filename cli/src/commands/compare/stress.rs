@@ -197,6 +197,9 @@ impl Outcome<'_> {
                 (Tone::Good, format!("B has {}", gain.brief()))
             }
             (.., Some(cost), None) => (Tone::Plain, format!("B has {}", cost.brief())),
+            (.., None, Some(gain)) => {
+                (Tone::Plain, format!("B may have {} (unconfirmed)", gain.brief()))
+            }
             _ => (Tone::Plain, "B has both benefits and costs".to_owned()),
         }
     }

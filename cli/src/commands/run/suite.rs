@@ -248,7 +248,8 @@ fn text(args: &Args, results: &[Finished<'_>], out: Option<&Path>, screen: &Scre
     page.header(&[format!("{}, {}", plural(results.len(), "scenario"), plural(runs, "run"))]);
     let failures = results.iter().filter(|result| result.is_complete()).flat_map(|result| {
         result.report.thresholds.iter().filter(|t| !t.passed).map(|t| {
-            let text = format!("{}: expected {}, got {}", t.metric, t.expression, t.found());
+            let actual = wavetank::reports::answers::verdict::actual(&result.report, t);
+            let text = format!("{}: expected {}, got {actual}", t.metric, t.expression);
             vec![result.entry.source.into(), text.into()]
         })
     });

@@ -191,7 +191,10 @@ impl Answer<'_> {
         let needs_change = tuned.current.status == Status::Failed;
         let mut text = match &options[..] {
             [] if ended_early => "the search ran out of budget before it found a gain".to_owned(),
-            [] => format!("keep the current settings; no safe change gains {}%", 100.0 * MIN_GAIN),
+            [] => format!(
+                "keep the current settings; no safe change improves the goal by {}%",
+                100.0 * MIN_GAIN
+            ),
             // Nothing is wrong with the current settings if one of several goals can be improved.
             [only] if only.goal.is_none() || tuned.goals.len() == 1 || needs_change => {
                 format!("use {}", settings_text(&only.changes))

@@ -26,6 +26,7 @@ use crate::{
 pub use crate::document::Value;
 pub(crate) use crate::units::capitalized;
 pub use rows::Row;
+pub(crate) use rows::is_outage;
 
 /// The summary of a report.
 #[derive(Clone, Debug, PartialEq)]

@@ -98,7 +98,7 @@ impl Row {
         all.map(|metric| metric.name).collect::<Vec<_>>().join(", ")
     }
 
-    /// Returns whether every summary shows the row.
+    /// Returns whether the row matters more than the thresholds that passed.
     pub fn is_pinned(&self) -> bool {
         let pinned = [&metrics::CONVERGENCE, &metrics::FALSE_POSITIVES, &metrics::BANDWIDTH_NODE];
         is_outage(self.metric)
@@ -166,7 +166,7 @@ impl Row {
 }
 
 /// Returns whether a metric is a time for which users are harmed.
-pub(super) fn is_outage(metric: &Metric) -> bool {
+pub(crate) fn is_outage(metric: &Metric) -> bool {
     OUTAGES.contains(&metric) || OTHER_HARM.contains(&metric)
 }
 
@@ -217,7 +217,7 @@ pub(super) fn results(report: &Report, problems: &[ProblemKind<'_>]) -> Vec<Row>
     // A missed message says less than the time that it took, and convergence sums up the others.
     shown.sort_by_key(|metric| match FIRST.iter().position(|first| first == metric) {
         Some(place) => (0, place),
-        None if DETAILS.contains(metric) => (5, 0),
+        None if DETAILS.contains(metric) => (5, usize::from(*metric != &metrics::LEADER_DOWNTIME)),
         None if *metric == &metrics::CONVERGENCE => (3, 0),
         None if metric.whole().is_some() => (1, 0),
         None if *metric == &metrics::HEAL => (1, 1),

@@ -1,10 +1,10 @@
 //! The text format: a summary that fits one screen. With `full`, tables of all metrics precede it.
 //!
-//! Problems, warnings and failed thresholds are never hidden, even if they do not fit.
+//! Problems, outages, warnings and failed thresholds are never hidden, even if they do not fit.
 
 use super::RenderOptions;
 use crate::{
-    answers::{Overview, Row, Value, next_steps, table, verdict},
+    answers::{Overview, Row, Value, is_outage, next_steps, table, verdict},
     document::Table,
     report::{
         Report,
@@ -32,8 +32,11 @@ pub(super) fn render(report: &Report, options: &RenderOptions) -> String {
         // Details alone are not worth a line.
         let hidden = if overview.results.len() < shown { all - overview.results.len() } else { 0 };
         let text = summary(report, &overview, &thresholds, hidden, options);
-        let optional = overview.results.iter().skip(1).rposition(|row| !row.is_pinned());
         let passed = thresholds.rows.iter().rposition(|row| row[0].tone == Tone::Good);
+        let rows = || overview.results.iter().skip(1);
+        let last_resort = rows().rposition(|row| !is_outage(row.metric) && row.max.is_some());
+        let optional = rows().rposition(|row| !row.is_pinned());
+        let optional = optional.or(last_resort.filter(|_| passed.is_none()));
         match (optional, passed) {
             _ if options.full || text.lines().count() <= MAX_LINES => return details.out + &text,
             (Some(row), _) if overview.results.len() > MIN_RESULTS || passed.is_none() => {

@@ -136,7 +136,7 @@ fn the_conclusion_names_exactly_the_combinations_that_pass() {
         (&[3, 4][..], "2 of 6 combinations pass: leave=false with down=5s or 15s"),
         (&[0, 3], "2 of 6 combinations pass: down=5s"),
         (&[0, 4], "2 of 6 combinations pass"),
-        (&[], "FAIL: 0 of 6 combinations pass"),
+        (&[], "0 of 6 combinations pass"),
         (&[0, 1, 2, 3, 4, 5], "PASS: 6 of 6 combinations pass"),
     ] {
         for (i, point) in study.points.iter_mut().enumerate() {

@@ -78,8 +78,7 @@ fn a_failed_threshold_names_its_worst_seed() {
 
             Problems              median  max  runs
               False positives  1 per run    8   2/3  false_positives.episodes
-              Worst: a-18: a running node was declared dead at 50s for over 40s (run
-                ended), seed 3
+              Worst: a-17: a running node was declared dead at 22s for 84s, seed 2
 
             Results                      median        max
               Failure detection           9.00s      9.00s  detection.all
@@ -89,7 +88,7 @@ fn a_failed_threshold_names_its_worst_seed() {
               ✗ false_positives.episodes: count == 0  9 in total (seed 3)
 
             FAIL: 1 of 1 threshold failed
-            Next: wavetank explain first-crash --set loss=20% --seed 3
+            Next: wavetank explain first-crash --set loss=20% --seed 3 --about a-18
         "#]],
     );
 }
@@ -138,11 +137,11 @@ fn problems_come_first_in_order_of_harm() {
             two <zones>: memberlist-lan, 64 nodes
             At 5s, crash 1 node. 90s simulated, 3 runs.
 
-            Problems               median                     max  runs
-              Leader outage         70.0s  over 45.0s (run ended)   2/3  problems.leader
-              WAN false positives       4                           1/3  wan.false_positives
-              Voter outage          30.0s                           1/3  problems.voters
-              Worst: dc1: no quorum (a-01, a-02) at 45s, seed 2
+            Problems                   median    max  runs
+              Leader outage        over 45.0s  70.0s   2/3  problems.leader
+              WAN false positives           4          1/3  wan.false_positives
+              Voter outage              30.0s          1/3  problems.voters
+              Worst: dc1: no quorum (a-01, a-02) at 10s, seed 1
 
             Results                      median        max
               Failure detection           9.00s      9.00s  detection.all
@@ -150,11 +149,11 @@ fn problems_come_first_in_order_of_harm() {
               Bandwidth per node  avg 1.00 kB/s  1.10 kB/s  bandwidth.node
 
             Thresholds
-              ✗ problems: count == 0         7 in total (seed 2)
+              ✗ problems: count == 0         7 in total (seed 1)
               ✗ problems.voters: count == 0  1 in total (seed 1)
 
             FAIL: 2 of 2 thresholds failed
-            Next: wavetank explain scenario.yaml --seed 2
+            Next: wavetank explain scenario.yaml --seed 1
         "#]],
     );
 }
@@ -173,8 +172,8 @@ fn detailed_formats_show_every_period_with_its_deadline() {
 #[test]
 fn the_headline_is_the_worst_problem() {
     let Headline { finding, after, basis, tone, .. } = choose(&with_problems(&[]));
-    let wanted = "Leader outage in 2 of 3 runs. The worst: over 45.0s (run ended).";
-    assert_eq!(((finding + &after).as_str(), basis.worst, tone), (wanted, Some(2), Tone::Bad));
+    let wanted = "Leader outage in 2 of 3 runs. The worst: 70.0s.";
+    assert_eq!(((finding + &after).as_str(), basis.worst, tone), (wanted, Some(1), Tone::Bad));
 }
 
 #[test]

@@ -217,7 +217,8 @@ pub(super) fn results(report: &Report, problems: &[ProblemKind<'_>]) -> Vec<Row>
     // A missed message says less than the time that it took, and convergence sums up the others.
     shown.sort_by_key(|metric| match FIRST.iter().position(|first| first == metric) {
         Some(place) => (0, place),
-        None if DETAILS.contains(metric) => (5, usize::from(*metric != &metrics::LEADER_DOWNTIME)),
+        None if *metric == &metrics::LEADER_DOWNTIME => (0, FIRST.len()),
+        None if DETAILS.contains(metric) => (5, 0),
         None if *metric == &metrics::CONVERGENCE => (3, 0),
         None if metric.whole().is_some() => (1, 0),
         None if *metric == &metrics::HEAL => (1, 1),

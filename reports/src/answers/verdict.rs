@@ -99,7 +99,7 @@ pub fn actual(report: &Report, verdict: &ThresholdVerdict) -> String {
     }
     let is_placed = !verdict.passed && report.runs.len() > 1;
     let seed = is_placed.then(|| blame::seed(report, verdict)).flatten();
-    seed.map_or(value.clone(), |seed| format!("{value} (seed\u{a0}{seed})"))
+    seed.map_or(value.clone(), |seed| format!("{value} (seed\u{a0}{seed})").replace(") (", ", "))
 }
 
 /// Returns one line about the thresholds whose low confidence could change the verdict.

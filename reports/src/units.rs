@@ -88,9 +88,9 @@ pub fn human_with_interval(value: Option<f64>, interval: [Option<f64>; 2], unit:
 /// Formats a count and its noun: `1 seed`, `3 seeds`.
 pub fn plural(n: impl fmt::Display, noun: &str) -> String {
     let n = n.to_string();
-    match noun.strip_suffix("query") {
+    match noun.strip_suffix("ery") {
         _ if n == "1" => format!("{n} {noun}"),
-        Some(start) => format!("{n} {start}queries"),
+        Some(start) => format!("{n} {start}eries"),
         None if noun.ends_with("sh") => format!("{n} {noun}es"),
         None => format!("{n} {noun}s"),
     }

@@ -43,17 +43,23 @@ const REPICKED: &str = ", repicked each time";
 /// The length up to which [`events`] adds events.
 const MAX_EVENTS_LENGTH: usize = 110;
 
+fn count(n: u32, noun: &str) -> String {
+    plural(human(f64::from(n), Unit::Count), noun)
+}
+
+fn servers_and_clients(servers: u32, nodes: u32) -> String {
+    match nodes - servers {
+        0 => count(servers, "server"),
+        clients => format!("{} and {}", count(servers, "server"), count(clients, "client")),
+    }
+}
+
 /// Describes the size of a cluster, as in `5 servers and 595 clients in 3 zones`.
 pub fn size(cluster: &Cluster) -> String {
-    let count = |n: u32, noun| plural(human(f64::from(n), Unit::Count), noun);
     let nodes = cluster.simulated_slots();
     let servers =
         cluster.servers.as_ref().map(|servers| servers.slots.minus(&cluster.real_slots()));
-    let size = match servers.map(|servers| servers.len()) {
-        None => count(nodes, "node"),
-        Some(servers) if servers == nodes => count(servers, "server"),
-        Some(n) => format!("{} and {}", count(n, "server"), count(nodes - n, "client")),
-    };
+    let size = servers.map_or(count(nodes, "node"), |some| servers_and_clients(some.len(), nodes));
     let zones: BTreeSet<&str> = cluster.groups.iter().filter_map(|group| group.zone()).collect();
     let stopped = cluster.groups.iter().filter(|group| group.stopped && group.real.is_none());
     let stopped = match stopped.map(|group| group.nodes).sum() {
@@ -73,7 +79,7 @@ pub fn events(plan: &Plan) -> String {
     let sentence = |entry: &Entry| {
         let when = when(&Entry { duration: None, ..entry.clone() }, plan);
         let span = entry.duration.map(|ns| format!(" for {}", duration(ns))).unwrap_or_default();
-        let what = what(entry, plan).replace(REPICKED, "");
+        let what = what(entry, plan).replace(REPICKED, "").replace(") (", ", ");
         let at = if matches!(entry.when, When::After { .. }) { "" } else { "at " };
         crate::reports::answers::sentence(&format!("{at}{when}, {what}{span}"))
     };
@@ -121,7 +127,11 @@ fn slots(set: &SlotSet, cluster: &Cluster) -> String {
     let zone = set.iter().next().and_then(|slot| cluster.locate(slot).0.zone());
     let in_zone = cluster.each_slot().filter(|(_, group, _)| group.zone() == zone);
     if let Some(zone) = zone.filter(|_| in_zone.map(|(slot, ..)| slot).eq(set.iter())) {
-        return format!("zone {zone} ({})", plural(set.len(), "node"));
+        let servers = cluster.servers.iter().flat_map(|servers| servers.slots.iter());
+        return match servers.filter(|&slot| set.contains(slot)).count() as u32 {
+            0 => format!("zone {zone} ({})", plural(set.len(), "node")),
+            n => format!("zone {zone} ({})", servers_and_clients(n, set.len())),
+        };
     }
     let mut first = 0;
     let mut groups = Vec::new();
@@ -236,15 +246,15 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
         }
         Action::RollingRestart { who: w, parallel, every, down, leave, wait, options, .. } => {
             format!(
-                "rolling restart of {}: {parallel} {}, down for {}{}{}",
+                "rolling restart of {}: {parallel} {}{}, down for {}{}",
                 who(w),
                 wait.map_or_else(
                     || format!("every {}", duration(*every)),
                     |wait| format!("at a time (wait: {wait:?})").to_lowercase()
                 ),
-                duration(*down),
                 if *leave { ", leaving first" } else { "" },
-                restart_options(*options)
+                duration(*down),
+                restart_options(*options).replacen(" with", ", back with", 1)
             )
         }
         Action::RollingReplace { who: w, with, adds_first, .. } => {

@@ -70,8 +70,8 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         };
         return Err(Failure::Usage(format!("no metric matches `{filter}`; {hint}")));
     }
-    // Group by family, and keep the catalog's order within each family.
-    found.sort_by_key(|metric| metric.name.split('.').next());
+    // List matching names first. Group by family, and keep the catalog's order within each family.
+    found.sort_by_key(|metric| (!metric.name.starts_with(&filter), metric.name.split('.').next()));
     let entries: Vec<String> = found.iter().map(|metric| entry(metric, screen)).collect();
     screen.print(&entries.join("\n"))?;
     Ok(Exit::Passed)

@@ -62,10 +62,11 @@ fn how_often(count: u64) -> String {
 }
 
 /// The words before the median of a time. Other times start with their label.
-const PHRASES: [(&Metric, &str); 10] = [
+const PHRASES: [(&Metric, &str); 11] = [
     (&metrics::LOCKS_FAILOVER_TIME, "A lock fails over in"),
     (&metrics::DNS_STALE_TIME, "DNS returns a dead instance for"),
-    (&metrics::WRITES_OUTAGE, "Writes are unavailable for"),
+    (&metrics::WRITES_OUTAGE, "The worst client cannot write for"),
+    (&metrics::ENDPOINTS_LOST_TIME, "A running container is missing from DNS for"),
     (&metrics::HEAL, "After the partition, the cluster recovers in"),
     (&metrics::DETECTION_ALL, "All nodes detect a crash in"),
     (&metrics::DISSEMINATION_T100, "An update reaches all nodes in"),

@@ -147,5 +147,5 @@ fn skipped_events(report: &Report) -> Option<String> {
         "the run ended first, or the preceding event did not reach all nodes"
     };
     let names = document::abbreviated_names(&entries, entries.len() as u64);
-    (!entries.is_empty()).then(|| format!("Skipped {names}: {why}."))
+    (!entries.is_empty()).then(|| format!("Did not complete {names}: {why}."))
 }

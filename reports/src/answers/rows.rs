@@ -18,13 +18,16 @@ use crate::{
 const OTHER_HARM: [&Metric; 2] = [&metrics::LOCKS_OVERLAP_TIME, &metrics::LEADER_DOWNTIME];
 
 /// The times that come before the counts of what went wrong.
-const FIRST: [&Metric; 7] = [
+const FIRST: [&Metric; 10] = [
     &metrics::REAL_REFUTATION,
     &metrics::WRITES_OUTAGE,
     &metrics::LOCKS_FAILOVER_TIME,
     &metrics::LOCKS_OVERLAP_TIME,
     &metrics::DNS_STALE_TIME,
     &metrics::DNS_MISSING_TIME,
+    &metrics::ENDPOINTS_LOST_TIME,
+    &metrics::ENDPOINTS_STALE_TIME,
+    &metrics::LEADER_DOWNTIME,
     &metrics::CLIENTS_DETECTION,
 ];
 
@@ -210,14 +213,13 @@ pub(super) fn results(report: &Report, problems: &[ProblemKind<'_>]) -> Vec<Row>
         MetricKind::Trend if *metric == &metrics::WRITES_LATENCY => {
             report.view(metric).percentile(99.0).is_some_and(|p99| p99 > NOTABLE_LATENCY)
         }
-        MetricKind::Trend => metric.is_guarded() && report.has(metric),
+        MetricKind::Trend => (metric.is_guarded() || is_outage(metric)) && report.has(metric),
         MetricKind::Gauge => false,
     };
     let mut shown: Vec<&Metric> = METRICS.iter().copied().filter(is_shown).collect();
     // A missed message says less than the time that it took, and convergence sums up the others.
     shown.sort_by_key(|metric| match FIRST.iter().position(|first| first == metric) {
         Some(place) => (0, place),
-        None if *metric == &metrics::LEADER_DOWNTIME => (0, FIRST.len()),
         None if DETAILS.contains(metric) => (5, 0),
         None if *metric == &metrics::CONVERGENCE => (3, 0),
         None if metric.whole().is_some() => (1, 0),
@@ -229,21 +231,22 @@ pub(super) fn results(report: &Report, problems: &[ProblemKind<'_>]) -> Vec<Row>
     let real = [&metrics::REAL_SUSPICIONS, &metrics::REAL_BANDWIDTH_SENT];
     let mut rows: Vec<Row> = Vec::new();
     for row in shown.into_iter().chain(real).filter_map(|metric| Row::of(report, metric)) {
-        let is_time = |row: &Row| row.metric.kind == MetricKind::Trend;
+        // Equal counts are a coincidence, but equal times and fractions measure the same thing.
+        let can_merge =
+            |row: &Row| row.metric.kind == MetricKind::Trend || row.metric.whole().is_some();
         let texts = |row: &Row| (row.median.text(false), row.max.map(|max| max.text(false)));
         let is_same = |other: &&mut Row| {
-            is_time(other)
+            can_merge(other)
                 && matches!(row.max, Some(Value::Exact(..)))
                 && texts(other) == texts(&row)
         };
-        // Without writers, only the time without a leader shows an outage.
-        let is_only_sign = row.metric == &metrics::LEADER_DOWNTIME
-            && rows.iter().all(|other| other.metric != &metrics::WRITES_OUTAGE);
+        // Unless a problem already says so, this shows if the whole cluster was unavailable.
+        let is_only_sign = row.metric == &metrics::LEADER_DOWNTIME && problems.is_empty();
         let is_detail = DETAILS.contains(&row.metric)
             && row.metric != &metrics::WRITES_LATENCY
             && !is_only_sign
             && (row.max != Some(Value::Never) || rows.iter().any(|other| other.max == row.max));
-        match rows.iter_mut().filter(|_| is_time(&row)).find(is_same) {
+        match rows.iter_mut().filter(|_| can_merge(&row)).find(is_same) {
             Some(_) if is_detail => {}
             Some(first) => first.equal.push(row.metric),
             None => rows.push(Row { is_detail, ..row }),

@@ -1,6 +1,9 @@
 //! The thresholds and the overall verdict of a summary.
 
-use wavetank_sim_core::{metrics, threshold::Aggregate};
+use wavetank_sim_core::{
+    metrics::{self, Metric},
+    threshold::Aggregate,
+};
 
 use super::{Row, Tone, Value, blame, next_steps::seeds_to_decide, rows::is_outage};
 use crate::{
@@ -8,6 +11,17 @@ use crate::{
     report::{Report, ThresholdVerdict},
     units::{number, plural},
 };
+
+/// The outages other than that of writes, as the words that follow a duration.
+const HARM: [(&Metric, &str); 7] = [
+    (&metrics::LOCKS_FAILOVER_TIME, "without a lock holder"),
+    (&metrics::LOCKS_OVERLAP_TIME, "with two lock holders"),
+    (&metrics::DNS_STALE_TIME, "of stale DNS"),
+    (&metrics::DNS_MISSING_TIME, "of missing DNS records"),
+    (&metrics::ENDPOINTS_LOST_TIME, "of missing DNS records"),
+    (&metrics::ENDPOINTS_STALE_TIME, "of stale DNS"),
+    (&metrics::LEADER_DOWNTIME, "without a leader"),
+];
 
 /// Returns the tone and the text of the verdict.
 pub(super) fn of(
@@ -46,20 +60,14 @@ pub(super) fn of(
 /// Names an outage that is no problem, because the protocol's deadline has not passed. Users notice
 /// it all the same.
 fn outage(results: &[Row]) -> Option<String> {
-    results.iter().filter(|row| is_outage(row.metric) && !row.is_detail).find_map(|row| {
-        let max = row.max?.text(false);
-        match row.max? {
-            _ if row.metric == &metrics::WRITES_OUTAGE => {
-                Some(format!("a write outage (max {max})"))
-            }
-            Value::Exact(..) if row.metric == &metrics::LEADER_DOWNTIME => {
-                Some(format!("up to {max} without a leader"))
-            }
-            Value::Over(_) | Value::Unfinished => {
-                Some(format!("an ongoing outage ({})", row.metric.name))
-            }
-            _ => None,
+    let row = results.iter().find(|row| is_outage(row.metric) && !row.is_detail)?;
+    let max = row.max?.text(false);
+    Some(match HARM.iter().find(|(metric, _)| *metric == row.metric) {
+        None => format!("a write outage (max {max})"),
+        Some((_, harm)) if matches!(row.max, Some(Value::Exact(..))) => {
+            format!("up to {max} {harm}")
         }
+        Some(_) => format!("an ongoing outage ({})", row.metric.name),
     })
 }
 

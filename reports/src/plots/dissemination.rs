@@ -106,12 +106,12 @@ fn grid(curves: &[Curve]) -> Option<(Vec<(&Curve, Stroke)>, Legend)> {
 }
 
 /// Returns the time by which the bulk of the nodes has been reached. Gossip spreads exponentially,
-/// so a node that takes several times as long as the median belongs to the tail.
+/// so a node that takes several times as long as three quarters of them belongs to the tail.
 fn bulk_end(curve: &Curve) -> f64 {
     let ends = [curve.points.first(), curve.points.last()];
     let [first, last] = ends.map(|point| point.map_or(0.0, |point| point.reached));
     let time_of = |fraction: f64| time_to(curve, (first + fraction * (last - first)) / last);
-    time_of(0.99).min(2.5 * time_of(0.5))
+    time_of(0.99).min(2.0 * time_of(0.75))
 }
 
 /// Returns the stroke of one of `count` curves. Earlier curves are wider, so that they remain

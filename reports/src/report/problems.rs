@@ -19,11 +19,13 @@ pub(crate) const FLAPPING_INPUTS: [&Metric; 4] = [
 ];
 
 /// The times for which clients are harmed, even if no health check fails. The worst comes first.
-pub(crate) const OUTAGES: [&Metric; 4] = [
+pub(crate) const OUTAGES: [&Metric; 6] = [
     &metrics::WRITES_OUTAGE,
     &metrics::LOCKS_FAILOVER_TIME,
     &metrics::DNS_STALE_TIME,
     &metrics::DNS_MISSING_TIME,
+    &metrics::ENDPOINTS_LOST_TIME,
+    &metrics::ENDPOINTS_STALE_TIME,
 ];
 
 /// A kind of problem that occurred in the runs of a report.

@@ -278,7 +278,7 @@ fn a_report_lists_events_that_never_occurred() {
     let report = run(GROUPS, "{}", timeline);
     assert_eq!(report.runs[0].unlisted.absent, ["reboot"]);
     let text = report.render(Format::Text, &RenderOptions::default());
-    assert!(text.contains("Skipped reboot: the run ended first, or the preceding"), "{text}");
+    assert!(text.contains("Did not complete reboot: the run ended first, or"), "{text}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::{
     document::{Block, Cell, Table},
     report::{FLAPPING_INPUTS, NO_DATA, Report, ScenarioInfo, Statistic},
     terminal::Tone,
-    units::{brief, capitalized, human, human_or_never},
+    units::{brief, capitalized, human, human_or_never, time},
     vocabulary::{full_name, noun},
 };
 
@@ -235,7 +235,12 @@ pub(crate) fn common_facts(reports: &[&Report]) -> (Vec<String>, String) {
     let named = |name: &str| common(&|info| Some(format!("{} {name}", info.facts.get(name)?)));
     let cluster = common(&|info| Some(info.cluster.clone())).or_else(|| named("nodes"));
     let events = common(&|info| Some(info.events.clone())).unwrap_or_default();
-    (cluster.into_iter().chain(named("simulated")).collect(), events)
+    let longest = reports.iter().flat_map(|report| &report.runs).map(|run| run.simulated_ns).max();
+    let simulated = named("simulated").and(longest).map(|ns| match ns {
+        60_000_000_000 => "1m simulated".to_owned(),
+        ns => format!("{} simulated", time(ns)),
+    });
+    (cluster.into_iter().chain(simulated).collect(), events)
 }
 
 /// Returns the row label for any metric.

@@ -30,8 +30,9 @@ fn a_known_effect_is_found_and_can_fail_the_command() {
     assert!(done.out.ends_with("\nReport: out/compare.html\n"), "{}", done.out);
     let full = shell.run(&format!("{base} --full"));
     assert_fits(&full.out);
-    let worse = |line: &str| line.contains("dissemination.t50:med") && line.contains("✗ worse");
-    assert!(full.out.lines().any(worse), "{}", full.out);
+    let mut worse = full.out.lines().skip_while(|line| !line.starts_with("  Worse")).take(2);
+    let has_interval = |line: &str| line.contains("dissemination.t50:med") && line.contains("..");
+    assert!(worse.any(has_interval), "{}", full.out);
     assert!(full.out.contains("cluster.config.gossip_nodes  3  1"), "{}", full.out);
     for (option, code) in [
         ("dissemination.t50", 99),

@@ -78,7 +78,7 @@ const CASES: [Case; 26] = [
     (
         "sweep sweep-to-total-loss.yaml --vary network.loss=0%,50%,100% --seeds 6",
         0,
-        &["Problems Cluster split 0 0 ✗ 6 ", "pass (1 with problems): loss=0% or 100%"],
+        &["Problems Cluster split 0 0 6 ", "pass (1 with problems): loss=0% or 100%"],
         "",
     ),
     ("run undetected-crash.yaml", 0, &["Failure detection never"], ""),

@@ -1,11 +1,12 @@
 //! A comparison as a document.
 
-use super::{Comparison, StatisticComparison, words};
+use super::{Comparison, StatisticComparison, screen::Finding, words};
 use crate::{
     answers::next_steps::Step,
     document::{Block, Cell, Document, Table, Visibility},
     plots::Plot,
     scorecard,
+    terminal::Tone,
 };
 
 impl Comparison {
@@ -16,7 +17,9 @@ impl Comparison {
 
     /// Renders a self-contained HTML report with the given plots.
     pub fn html(&self, plots: &[Plot]) -> String {
-        build(self).html(plots, &self.json())
+        // As in the terminal, only a failed regression check is a failure.
+        let tone = if self.passed { Tone::Plain } else { Tone::Bad };
+        Document { tone, ..build(self) }.html(plots, &self.json())
     }
 }
 
@@ -36,7 +39,7 @@ pub(super) fn build(c: &Comparison) -> Document {
     };
     document.add(Visibility::NotInText, "", vec![Block::Notes(c.warnings.clone())]);
     let shown: Vec<_> = c.rows().iter().map(|row| row.spec).chain(c.lost.clone()).collect();
-    let scorecard = scorecard::blocks(c.table(), &shown);
+    let scorecard = scorecard::blocks(c.table(true), &shown);
     document.add(Visibility::NotInText, scorecard::TITLE, scorecard);
     let conditions = c.conditions.iter().map(|j| {
         vec![Cell::passed(Some(j.passed)), j.condition.as_str().into(), j.why.as_str().into()]
@@ -57,31 +60,33 @@ pub(super) fn build(c: &Comparison) -> Document {
     if !c.statistics.is_empty() {
         notes.push(words::reading_guide(c));
     }
-    let blocks = vec![
-        Block::Text(c.verdict_counts()),
-        Block::Table(statistics(&c.statistics)),
-        Block::Notes(notes),
-    ];
+    let mut blocks = vec![Block::Text(c.verdict_counts())];
+    let tables = Finding::ALL.map(|finding| statistics(finding, &c.with_finding(finding)));
+    blocks.extend(tables.into_iter().filter(|table| !table.rows.is_empty()).map(Block::Table));
+    blocks.push(Block::Notes(notes));
     document.add(Visibility::Folded, "Metrics", blocks);
     let again = Step { why: "Reproduce:".to_owned(), command: c.command.clone() };
     document.add(Visibility::Folded, "", Block::step(&again));
     document
 }
 
-/// Every metric with its difference.
-fn statistics(rows: &[StatisticComparison]) -> Table {
-    let row = |row: &StatisticComparison| {
-        let (mark, word, tone) = words::verdict(row.verdict);
+/// The metrics that share a finding, with their differences.
+fn statistics(finding: Finding, rows: &[&StatisticComparison]) -> Table {
+    let (title, tone) = finding.title();
+    let row = |row: &&StatisticComparison| {
+        let difference = words::difference(row);
+        let (change, interval) = difference.split_once(" (").unwrap_or((&difference, ""));
+        let unit = if row.relative.is_some() && !interval.is_empty() { "%" } else { "" };
         let number =
             |text: String, value: Option<f64>| Cell::number(text, value.unwrap_or(f64::INFINITY));
         vec![
             row.statistic.as_str().into(),
             number(words::value(row, row.a), row.a),
             number(words::value(row, row.b), row.b),
-            number(words::difference(row), row.relative.or(row.difference)),
-            Cell::new(format!("{mark} {word}"), tone),
+            Cell { tone, ..number(change.to_owned(), row.relative.or(row.difference)) },
+            format!("{}{unit}", interval.trim_end_matches(')')).into(),
         ]
     };
-    let head = ["metric", ">A", ">B", ">change (95% CI)", "verdict"];
+    let head = [title, ">A", ">B", ">change", ">95% CI"];
     Table::new(&head, rows.iter().map(row))
 }

@@ -1,6 +1,6 @@
 //! A forest plot of each metric's relative difference between B and A, with confidence intervals.
 
-use super::{Comparison, StatisticComparison, Verdict};
+use super::{Comparison, StatisticComparison, Verdict, screen::Finding};
 use crate::{
     plots::{
         Plot,
@@ -40,7 +40,7 @@ fn sheet(c: &Comparison, rows: &[&StatisticComparison], title: &str) -> Sheet {
         (Verdict::None, "not significant"),
     ]
     .into_iter()
-    .filter(|(verdict, _)| rows.iter().any(|r| shown_as(r.verdict) == *verdict))
+    .filter(|(verdict, _)| rows.iter().any(|r| shown_as(c, r) == *verdict))
     .map(|(verdict, words)| (Swatch::Line(Stroke::solid(color(verdict), 3.0)), words.to_owned()))
     .collect();
     sheet.header(title, &c.verdict_counts(), &legend);
@@ -59,17 +59,16 @@ fn sheet(c: &Comparison, rows: &[&StatisticComparison], title: &str) -> Sheet {
     sheet.line(vec![(at(0.0), top), (at(0.0), bottom)], Stroke::solid(INK, 1.25));
     for (i, row) in rows.iter().enumerate() {
         let y = top + ROW_HEIGHT * i as f64;
-        mark(&mut sheet, row, y, &panel);
+        mark(&mut sheet, row, color(shown_as(c, row)), y, &panel);
     }
     sheet.x_axis(&panel, Some("lower in B   ←   difference   →   higher in B"));
     sheet
 }
 
 /// One metric: name and numbers above, bar and dot below.
-fn mark(sheet: &mut Sheet, row: &StatisticComparison, y: f64, panel: &Panel) {
+fn mark(sheet: &mut Sheet, row: &StatisticComparison, color: Rgb, y: f64, panel: &Panel) {
     let Panel { left, right, x: ref axis, .. } = *panel;
     let at = |share| panel.at_x(share);
-    let color = color(row.verdict);
     let share = row.relative.unwrap_or(0.0);
     let numbers = format!("{}{}%", if share > 0.0 { "+" } else { "" }, percent(share));
     let width = text_width(&numbers, Font::TEXT);
@@ -138,9 +137,13 @@ fn percent(share: f64) -> String {
     text.replace('-', "\u{2212}")
 }
 
-/// Maps a verdict to its legend entry. Equal values are shown as not significant.
-fn shown_as(verdict: Verdict) -> Verdict {
-    if verdict == Verdict::Equal { Verdict::None } else { verdict }
+/// Returns the legend entry of a metric. Only the changes that the summary confirms have a color.
+fn shown_as(c: &Comparison, row: &StatisticComparison) -> Verdict {
+    match c.finding_of(row) {
+        Finding::Worse => Verdict::Worse,
+        Finding::Better => Verdict::Better,
+        _ => Verdict::None,
+    }
 }
 
 fn color(verdict: Verdict) -> Rgb {

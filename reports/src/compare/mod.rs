@@ -113,6 +113,9 @@ pub struct Comparison {
     command: Vec<String>,
     #[serde(skip)]
     more_seeds_command: Vec<String>,
+    /// The metrics that were requested by name.
+    #[serde(skip)]
+    requested: Vec<Statistic>,
     /// The scorecard metrics that A measured and B did not.
     #[serde(skip)]
     lost: Vec<Statistic>,
@@ -331,6 +334,7 @@ impl Comparison {
             events,
             command: options.command,
             more_seeds_command: options.more_seeds_command,
+            requested: options.statistics,
             lost,
             one_sided: statistics::one_sided_problems(a, b),
             new_problems: statistics::new_problems(a, b),

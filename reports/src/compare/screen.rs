@@ -24,7 +24,7 @@ const MAX_SEEDS_FACTOR: u64 = 4;
 
 /// What the summary says about a metric, in the order of its sections.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Finding {
+pub(super) enum Finding {
     Worse,
     PossiblyWorse,
     Better,
@@ -33,10 +33,10 @@ enum Finding {
 }
 
 impl Finding {
-    const ALL: [Self; 5] =
+    pub const ALL: [Self; 5] =
         [Self::Worse, Self::PossiblyWorse, Self::Better, Self::PossiblyBetter, Self::Unclear];
 
-    fn title(self) -> (&'static str, Tone) {
+    pub fn title(self) -> (&'static str, Tone) {
         match self {
             Self::Worse => ("Worse", Tone::Bad),
             Self::PossiblyWorse => ("Possibly worse", Tone::Plain),
@@ -107,6 +107,14 @@ impl StatisticComparison {
         [self.a, self.b].map(|value| words::value(self, value))
     }
 
+    /// Returns whether every pair of runs shows a large regression.
+    fn is_always_worse(&self) -> bool {
+        self.runs[0].iter().zip(&self.runs[1]).all(|(a, b)| {
+            let run = Change { values: [a.1, b.1], events: None, missing: None, ..self.change() };
+            a.0 == b.0 && run.factor() >= LARGE
+        })
+    }
+
     /// Returns the additional seeds needed to resolve the metric, if that number is practical.
     fn seeds_to_decide(&self) -> Option<u64> {
         let most = MAX_SEEDS_FACTOR * (self.runs[0].len() as u64).max(MIN_SEEDS);
@@ -126,7 +134,8 @@ impl Comparison {
         for warning in self.warnings.iter().cloned().chain(skipped) {
             page.paragraph(0, style::YELLOW, &format!("Warning: {warning}"));
         }
-        page.sections(&self.table());
+        let table = self.table(options.full);
+        page.sections(&table);
         page.section(&self.threshold_table());
         let checks = self.conditions.iter().map(|check| {
             let tone = if check.passed { Tone::Good } else { Tone::Bad };
@@ -134,6 +143,9 @@ impl Comparison {
             vec![name, check.why.as_str().into()]
         });
         page.section(&Table::new(&["Regression checks", ""], checks));
+        let verb = if table.more == 1 { "shows" } else { "show" };
+        let folded = format!("{} {verb} no clear change: --full", plural(table.more, "metric"));
+        page.footnote(table.more, &folded);
         let all = plural(self.conditions.len(), "regression check");
         match self.conditions.iter().filter(|check| !check.passed).count() {
             _ if self.conditions.is_empty() => page.conclude(Tone::Plain, &self.summary),
@@ -201,8 +213,19 @@ impl Comparison {
         found
     }
 
-    /// Returns the summary table, whose first column holds the titles of its sections.
-    pub(super) fn table(&self) -> Table {
+    /// Returns the finding for any metric, which is the same as in the summary.
+    pub(super) fn finding_of(&self, row: &StatisticComparison) -> Finding {
+        self.findings().iter().find(|other| other.1.spec == row.spec).map_or(row.finding(), |f| f.0)
+    }
+
+    /// Returns all metrics with this finding.
+    pub(super) fn with_finding(&self, wanted: Finding) -> Vec<&StatisticComparison> {
+        self.statistics.iter().filter(|row| self.finding_of(row) == wanted).collect()
+    }
+
+    /// Returns the summary table, whose first column holds the titles of its sections. Unless it is
+    /// `full`, it omits the metrics without a clear change that were not requested.
+    pub(super) fn table(&self, full: bool) -> Table {
         let line = |statistic: &Statistic, [a, b]: [String; 2], change: Cell| {
             let label = scorecard::label(statistic);
             vec![label.into(), a.into(), b.into(), change, statistic.metric.name.into()]
@@ -212,7 +235,7 @@ impl Comparison {
             let values = change.values.map(|value| scorecard::format(&change.statistic, value));
             line(&change.statistic, values, if change.is_new_problem { new() } else { "".into() })
         });
-        let (problems, others): (Vec<_>, Vec<_>) =
+        let (problems, mut others): (Vec<_>, Vec<_>) =
             self.findings().into_iter().partition(|(_, row)| row.problem_rank().is_some());
         let problems = problems.into_iter().map(|(finding, row)| {
             let change = match finding {
@@ -226,6 +249,11 @@ impl Comparison {
         });
         let mut table = Table::new(&["", "metric", ">A", ">B", ">change", "key"], []);
         table.add_section("Problems", one_sided.chain(problems));
+        let count = others.len();
+        others.retain(|(finding, row)| {
+            full || *finding != Finding::Unclear || self.requested.contains(&row.spec)
+        });
+        table.more = (count - others.len()) as u64;
         for section in Finding::ALL {
             let (title, tone) = section.title();
             let rows = others.iter().filter(|row| row.0 == section).map(|(_, row)| {
@@ -255,8 +283,8 @@ impl Comparison {
         seeds_option(self.seeds.first?, (self.seeds.a as u64 + more).max(MIN_SEEDS))
     }
 
-    /// Returns the tone and a one-line conclusion, which names the worst regression and the largest
-    /// improvement.
+    /// Returns the tone and a one-line conclusion, which names the worst regressions and the
+    /// largest improvement.
     pub(super) fn conclusion(&self) -> (Tone, String) {
         let found = self.findings();
         let first = |findings: [Finding; 2]| {
@@ -271,6 +299,15 @@ impl Comparison {
         let phrase = |found: &(Finding, &StatisticComparison), words: fn(&Change) -> String| {
             format!("{}{}", if is_sure(found) { "" } else { "possibly " }, words(&found.1.change()))
         };
+        // A second large regression is named if it is confirmed, or else if every seed shows it.
+        let second = worse.filter(is_sure).and_then(|(_, first)| {
+            found.iter().find(|(finding, row)| {
+                row.spec.metric.topic != first.spec.metric.topic
+                    && row.change().factor() >= LARGE
+                    && (*finding == Finding::Worse
+                        || *finding == Finding::PossiblyWorse && row.is_always_worse())
+            })
+        });
         let broken = self.thresholds.iter().find(|t| t.a && !t.b);
         let lacks_seeds = found.iter().any(|(_, row)| row.direction != 0.0 && !row.enough_runs);
         let has_worse_problem = worse.is_some_and(|(_, row)| row.is_worse_problem());
@@ -283,6 +320,13 @@ impl Comparison {
             }
             (_, Some(lost), ..) if !has_worse_problem => {
                 format!("B has no data for {}", lost.metric.name)
+            }
+            (.., Some(worse), _) if second.is_some() => {
+                let name = |found| phrase(found, Change::name);
+                let both: Vec<_> = [worse].into_iter().chain(second).map(name).collect();
+                let but =
+                    better.as_ref().filter(|b| is_sure(b)).map(|b| format!(" but {}", name(b)));
+                format!("B has {}{}", both.join(" and "), but.unwrap_or_default())
             }
             (.., Some(worse), Some(better)) => {
                 format!(

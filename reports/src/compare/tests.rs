@@ -248,7 +248,7 @@ fn a_real_effect_is_detected_with_the_correct_direction() {
     let turned = Comparison::new(&b, &a, CompareOptions::default());
     assert_eq!(turned.statistics.last().map(|r| r.verdict), Some(Verdict::Better));
     expect![[r#"
-        B has more false positives (0.4/h → 3.1/h)
+        B has more false positives and higher bandwidth
         B has fewer false positives (3.1/h → 0.4/h)
     "#]]
     .assert_eq(&format!("{}\n{}\n", c.summary, turned.summary));
@@ -669,13 +669,13 @@ fn every_output_format_is_well_formed() {
     for line in short.lines().chain(text.lines()) {
         assert!(line.chars().count() <= 80, "{line}");
     }
-    assert!(short.lines().count() <= 24, "{short}");
+    assert!(short.lines().count() <= 25, "{short}");
     assert_eq!(short.lines().last(), text.lines().last());
     assert!(text.contains("cluster.config.gossip_nodes  3  (none)"), "{text}");
-    assert!(text.contains("✗ worse") && !text.contains('\u{1b}'), "{text}");
+    assert!(text.contains("95% CI\n") && !text.contains('\u{1b}'), "{text}");
     let color = RenderOptions { color: true, ..full };
     let colored = c.text(&color);
-    assert!(colored.contains("\u{1b}[31m✗ worse"), "{colored}");
+    assert!(colored.contains("\u{1b}[31m+29%"), "{colored}");
     let json: serde_json::Value =
         serde_json::from_str(&c.json()).expect("the output is valid JSON");
     assert_eq!(json["schema"], SCHEMA);

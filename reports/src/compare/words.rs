@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::{Comparison, Pairing, SideInfo, StatisticComparison, Verdict};
+use super::{Comparison, Pairing, SideInfo, StatisticComparison, Verdict, screen::Finding};
 use crate::{
     scorecard,
     stats::Interval,
@@ -14,7 +14,8 @@ impl Comparison {
     /// Summarizes the verdicts: `B is worse in 1 of 9 metrics and better in 2.`
     pub(crate) fn verdict_counts(&self) -> String {
         let all = plural(self.statistics.len(), "metric");
-        match (self.count(Verdict::Worse), self.count(Verdict::Better)) {
+        let count = |finding| self.with_finding(finding).len();
+        match (count(Finding::Worse), count(Finding::Better)) {
             (0, 0) => format!("No significant difference in {all}."),
             (0, better) => format!("B is better in {better} of {all} and worse in none."),
             (worse, 0) => format!("B is worse in {worse} of {all}."),

@@ -97,6 +97,18 @@ impl TextPage {
         }
     }
 
+    /// Adds a blank line and the units of a table of metrics, and then `note` if any rows are
+    /// `hidden`.
+    pub(crate) fn footnote(&mut self, hidden: u64, note: &str) {
+        let units =
+            "Times are medians unless noted. Fractions cover all runs. /h is per node-hour.";
+        self.line("");
+        self.paragraph(0, style::FAINT, units);
+        if hidden > 0 {
+            self.paragraph(0, style::NONE, note);
+        }
+    }
+
     /// Adds a blank line and the verdict, which starts with `PASS:` or `FAIL:` unless it is neutral.
     pub fn conclude(&mut self, tone: Tone, verdict: &str) {
         self.line("");

@@ -199,7 +199,12 @@ impl Table {
     fn widths(&self) -> Vec<usize> {
         let width = |i: usize| {
             let head = self.head[i].trim_start_matches('>').lines().map(columns).max();
-            let cells = self.rows.iter().map(|row| columns(&row[i].text)).max();
+            // A label that has a line to itself may extend over the other columns.
+            let is_alone = |row: &[Cell]| {
+                i == 0 && row.len() > 1 && row[1..].iter().all(|cell| cell.text.is_empty())
+            };
+            let rows = self.rows.iter().filter(|row| !is_alone(row));
+            let cells = rows.map(|row| columns(&row[i].text)).max();
             head.max(cells).unwrap_or(0)
         };
         (0..self.head.len()).map(width).collect()

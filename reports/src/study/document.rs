@@ -24,7 +24,7 @@ pub(super) fn build(summary: &StudySummary<'_>) -> Document {
         file: "summary.csv",
     };
     let mut scorecard =
-        scorecard::blocks(summary.table(&summary.shown_points()), &study.statistics);
+        scorecard::blocks(summary.table(&summary.shown_points(), None), &study.statistics);
     scorecard.push(Block::Notes(summary.notes(0)));
     document.add(Visibility::NotInText, scorecard::TITLE, scorecard);
     let keys = summary.keys.iter().zip(&study.keys).filter(|(short, full)| short != full);

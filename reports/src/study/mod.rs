@@ -39,6 +39,9 @@ pub struct Study {
     pub keys: Vec<String>,
     /// The metrics to tabulate and plot.
     pub statistics: Vec<Statistic>,
+    /// The metrics that were requested by name. If there are any, the terminal summary shows no
+    /// other results.
+    pub requested: Vec<Statistic>,
     /// The points, in the order of the cross product.
     pub points: Vec<StudyPoint>,
 }

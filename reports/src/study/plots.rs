@@ -266,8 +266,8 @@ impl<'a> Grid<'a> {
         format!(" Data: {} by {}.", self.statistic(f), keys.collect::<Vec<_>>().join(" and "))
     }
 
-    /// Returns a title with the metric's range and the most influential key: `Failure detection:
-    /// from 5.91s (nodes 8) to 12.6s (nodes 64)`.
+    /// Returns a title with the metric's range: `Failure detection: from 5.91s (nodes 8) to 12.6s
+    /// (nodes 64)`. The settings are named only if a single key is varied.
     fn finding(&self, f: usize) -> String {
         let (statistic, study) = (self.statistic(f), self.summary.study);
         let what = capitalized(&words::noun(statistic));
@@ -284,22 +284,11 @@ impl<'a> Grid<'a> {
         if least.0.total_cmp(&most.0).is_eq() {
             return format!("{what}: {} at every point", value(least.0));
         }
-        // The two points may differ in several keys. Name the key whose two values differ most in
-        // the metric's mean over all points.
-        let setting = |key: &Key, point: usize| &study.points[point].values[key.index];
-        let mean = |key: &Key, extreme: &(f64, usize)| {
-            let has_setting = |point: usize| setting(key, point) == setting(key, extreme.1);
-            let values = found.iter().filter(|found| has_setting(found.1) && found.0.is_finite());
-            let (sum, count) =
-                values.fold((0.0, 0), |(sum, count), found| (sum + found.0, count + 1));
-            if count > 0 { sum / f64::from(count) } else { f64::MAX }
+        let [key] = &self.keys[..] else {
+            return format!("{what}: from {} to {}", value(least.0), value(most.0));
         };
-        let effect = |key: &Key| libm::fabs(mean(key, most) - mean(key, least));
-        let differ = |key: &&Key| setting(key, least.1) != setting(key, most.1);
-        let keys = self.keys.iter().filter(differ);
-        let Some(key) = keys.max_by(|a, b| effect(a).total_cmp(&effect(b))) else { return what };
-        let [least, most] =
-            [least, most].map(|extreme| (value(extreme.0), setting(key, extreme.1)));
+        let [least, most] = [least, most]
+            .map(|extreme| (value(extreme.0), &study.points[extreme.1].values[key.index]));
         let name = &key.name;
         format!("{what}: from {} ({name} {}) to {} ({name} {})", least.0, least.1, most.0, most.1)
     }

@@ -1,19 +1,26 @@
 //! The summary of a sweep: one column per combination of settings, and the conclusion.
 
 use indexmap::IndexSet;
+use wavetank_sim_core::threshold::Aggregate;
 
 use super::summary::StudySummary;
 use crate::{
     document::{Cell, Table},
     format::RenderOptions,
     report::{Report, Statistic, ThresholdVerdict},
-    scorecard,
-    terminal::{TextPage, Tone, style},
+    scorecard::{self, Change},
+    terminal::{TextPage, Tone, lines::columns, style},
     units::plural,
 };
 
 /// The maximum number of combinations in the summary table.
 const MAX_POINTS: usize = 16;
+/// The maximum number of results in the terminal summary, unless metrics were requested.
+const MAX_RESULTS: usize = 6;
+/// The minimum width to which labels are narrowed to save a panel.
+const MIN_LABEL_WIDTH: usize = 20;
+/// The width of a typical value, such as `✗ 51.9s`.
+const VALUE_WIDTH: usize = 7;
 /// The maximum length of a setting's value in a column.
 const MAX_VALUE_CHARS: usize = 24;
 /// The maximum length of the settings that the conclusion names.
@@ -25,11 +32,16 @@ impl StudySummary<'_> {
         let (study, shown) = (self.study, self.shown_points());
         let (facts, events) = self.facts();
         page.header(&[format!("{}: {}", study.title, facts.join(", ")), events]);
-        page.sections(&self.table(&shown));
+        let table = self.table(&shown, (!options.full).then_some(page.width));
+        let height = |table: &Table| {
+            let mut page = TextPage::plain(page.width);
+            page.sections(table);
+            page.out.lines().count()
+        };
+        let narrowed = (MIN_LABEL_WIDTH..page.width).rev().map(|width| narrow(&table, width));
+        page.sections(&narrowed.min_by_key(height).unwrap_or_default());
+        page.footnote(table.more, &format!("{}: --full", plural(table.more, "more metric")));
         let notes = self.notes(study.points.len() - shown.len());
-        if !notes.is_empty() {
-            page.line("");
-        }
         for note in &notes {
             page.paragraph(0, style::NONE, note);
         }
@@ -70,15 +82,16 @@ impl StudySummary<'_> {
         shown
     }
 
-    /// Returns the summary table, whose first column holds the titles of its sections.
-    pub fn table(&self, shown: &[usize]) -> Table {
+    /// Returns the summary table, whose first column holds the titles of its sections. With a
+    /// `width`, it has only the results for one screen, and counts the others as omitted.
+    pub fn table(&self, shown: &[usize], width: Option<usize>) -> Table {
         let study = self.study;
         let line = |label: String, cell: &dyn Fn(usize) -> Cell, key: &str| -> Vec<Cell> {
             let cells = shown.iter().map(|&point| cell(point));
             [label.into()].into_iter().chain(cells).chain([key.into()]).collect()
         };
-        let columns: Vec<&str> = shown.iter().map(|_| ">").collect();
-        let mut table = Table::new(&[&["", ""], &columns[..], &["key"]].concat(), []);
+        let heads: Vec<&str> = shown.iter().map(|_| ">").collect();
+        let mut table = Table::new(&[&["", ""], &heads[..], &["key"]].concat(), []);
         let long = self.long_values();
         let settings = self.keys.iter().enumerate().map(|(i, key)| {
             let cell = |point: usize| {
@@ -91,7 +104,10 @@ impl StudySummary<'_> {
         table.add_section("Settings", settings);
 
         let text = |point: usize, i: usize| {
-            scorecard::format(&study.statistics[i], self.results[point][i].value)
+            let statistic = &study.statistics[i];
+            // A combination in which an event cannot occur has none of them.
+            let zero = (statistic.aggregate == Aggregate::Count).then_some(0.0);
+            scorecard::format(statistic, self.results[point][i].value.or(zero))
         };
         let (mut problems, mut results) = (Vec::new(), Vec::new());
         for (i, statistic) in study.statistics.iter().enumerate() {
@@ -100,7 +116,7 @@ impl StudySummary<'_> {
                 metric.is_problem() && study.points[point].report.occurrences(metric) > 0
             };
             let cell = |point| match text(point, i) {
-                text if occurs(point) => Cell::new(format!("✗ {text}"), Tone::Bad),
+                text if occurs(point) => Cell::new(text, Tone::Bad),
                 text => Cell {
                     value: self.results[point][i].value.map(|v| v.min(f64::MAX)),
                     ..text.into()
@@ -118,16 +134,16 @@ impl StudySummary<'_> {
                 && self.results.iter().all(|found| found[i].value == Some(0.0));
             // The row of a threshold has the same values.
             let is_limited = !is_main && !self.limits(statistic).is_empty();
+            let is_requested = study.requested.contains(statistic);
             let row = line(scorecard::label(statistic), &cell, metric.name);
             if (0..study.points.len()).any(occurs)
                 && (is_main || !is_limited || *statistic == Statistic::default_for(metric))
             {
                 problems.push(row);
-            } else if !(is_nothing
-                || is_limited
-                || study.statistics.iter().enumerate().any(repeats))
+            } else if is_requested
+                || !(is_nothing || is_limited || study.statistics.iter().enumerate().any(repeats))
             {
-                results.push(row);
+                results.push((i, row));
             }
         }
         for (label, applies) in [
@@ -141,7 +157,12 @@ impl StudySummary<'_> {
             }
         }
         table.add_section("Problems", problems);
-        table.add_section("Results", results);
+        if let Some(width) = width {
+            let kept = self.main_results(&results, width);
+            table.more = (results.len() - kept.len()) as u64;
+            results.retain(|(i, _)| kept.contains(i));
+        }
+        table.add_section("Results", results.into_iter().map(|(_, row)| row));
 
         let names: IndexSet<String> = self.verdicts().map(|(_, verdict)| name(verdict)).collect();
         let thresholds = names.into_iter().map(|wanted| {
@@ -157,6 +178,40 @@ impl StudySummary<'_> {
         });
         table.add_section("Thresholds", thresholds);
         table
+    }
+
+    /// Selects the requested metrics, or else those that differ most between the combinations.
+    /// Each row comes with the index of its metric.
+    fn main_results(&self, rows: &[(usize, Vec<Cell>)], width: usize) -> Vec<usize> {
+        let (statistics, requested) = (&self.study.statistics, &self.study.requested);
+        if !requested.is_empty() {
+            let all = rows.iter().map(|row| row.0);
+            return all.filter(|&i| requested.contains(&statistics[i])).collect();
+        }
+        let mut rows: Vec<_> = rows.iter().map(|(i, row)| (*i, &row[1..row.len() - 1])).collect();
+        rows.sort_by_cached_key(|&(i, cells)| {
+            // Wide values come last if the others fit in one panel.
+            let room = ((width - MIN_LABEL_WIDTH - 2) / cells.len().max(1)).saturating_sub(2);
+            let is_wide = room >= VALUE_WIDTH && cells.iter().any(|c| columns(&c.text) > room);
+            // The bits of positive numbers have the same order as the numbers.
+            (is_wide, std::cmp::Reverse(self.spread(i).unwrap_or(0.0).to_bits()))
+        });
+        let (mut metrics, mut values) = (IndexSet::new(), IndexSet::new());
+        rows.retain(|(i, cells)| {
+            metrics.insert(statistics[*i].metric.name)
+                && values.insert(cells.iter().map(|cell| &cell.text).collect::<Vec<_>>())
+        });
+        rows.iter().take(MAX_RESULTS).map(|row| row.0).collect()
+    }
+
+    /// Returns the logarithm of the factor between the extremes of a metric.
+    fn spread(&self, i: usize) -> Option<f64> {
+        let points = self.results.iter().zip(&self.study.points);
+        let values = points.filter_map(|(found, point)| Some((found[i].value?, &point.report)));
+        let least = values.clone().min_by(|a, b| a.0.total_cmp(&b.0))?;
+        let most = values.max_by(|a, b| a.0.total_cmp(&b.0))?;
+        let change = Change::new(self.study.statistics[i], [least.1, most.1]);
+        Some(libm::fabs(libm::log(change.factor())))
     }
 
     /// Returns the values that are too long for a column, so that the notes list them by number.
@@ -217,6 +272,12 @@ impl StudySummary<'_> {
             (false, _) if problems.0 == 0 => (Tone::Plain, format!("no problems in {all}")),
             (false, _) => (Tone::Plain, problems.1),
             // Failed thresholds are results of a sweep, and do not make it fail.
+            (true, 0) => {
+                let failed = || self.verdicts().filter(|(_, v)| !v.passed).map(|(_, v)| name(v));
+                let common = failed().find(|a| failed().filter(|b| a == b).count() == points.len());
+                let why = common.map(|name| format!(": all fail {name}")).unwrap_or_default();
+                (Tone::Plain, passes.1 + &why)
+            }
             (true, count) if count < points.len() => (Tone::Plain, passes.1),
             (true, _) => (Tone::Good, passes.1),
         }
@@ -242,6 +303,24 @@ impl StudySummary<'_> {
         (matching.len() == some.len() && (1..=MAX_SETTINGS_CHARS).contains(&text.len()))
             .then_some(text)
     }
+}
+
+/// Breaks the labels that are wider than `width` into two lines. The second line has the values.
+fn narrow(table: &Table, width: usize) -> Table {
+    let mut rows = Vec::new();
+    for mut row in table.rows.iter().cloned() {
+        let label = row[1].text.clone();
+        if columns(&label) > width {
+            let end = label.find(": ").or_else(|| label.rfind(", ")).map(|i| i + 1);
+            let (start, rest) = label.split_at(end.or(label.rfind(' ')).unwrap_or(label.len()));
+            let mut first = vec![Cell::default(); row.len()];
+            (first[0], first[1]) = (std::mem::take(&mut row[0]), start.into());
+            row[1] = format!(" {rest}").into();
+            rows.push(first);
+        }
+        rows.push(row);
+    }
+    Table { rows, ..table.clone() }
 }
 
 fn name(verdict: &ThresholdVerdict) -> String {

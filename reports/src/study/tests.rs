@@ -105,24 +105,36 @@ fn a_small_sweep_renders_the_expected_text() {
         zone-partition: 5 runs each
 
         Settings
-          gossip_interval                          200ms         1s         5s
+          gossip_interval                          200ms       1s       5s
 
         Problems
-          False-positive rate                    ✗ 1.9/h  ✗ 0.625/h  ✗ 0.375/h
+          False-positive rate                      1.9/h  0.625/h  0.375/h
 
         Results
-          Dissemination to 99.9%, median           157ms      3.08s      13.3s
-          Bandwidth per node                   1.69 kB/s    627 B/s    385 B/s
+          Dissemination to 99.9%, median           157ms    3.08s    13.3s
+          Bandwidth per node                   1.69 kB/s  627 B/s  385 B/s
 
         Thresholds
-          detection.all: p(99) < 12s             ✓ 2.68s    ✓ 7.24s    ✓ 11.8s
-          false_positives.episodes: count < 4       ✗ 15        ✗ 5        ✓ 3
+          detection.all: p(99) < 12s             ✓ 2.68s  ✓ 7.24s  ✓ 11.8s
+          false_positives.episodes: count < 4       ✗ 15      ✗ 5      ✓ 3
 
+        Times are medians unless noted. Fractions cover all runs. /h is per node-hour.
         Passed with low confidence. Use --seeds 368 to confirm.
 
         1 of 3 combinations passes (1 with problems): gossip_interval=5s
     "#]]
     .assert_eq(&short(&study("zone-partition", keys, 5, &limits), 80));
+}
+
+#[test]
+fn requested_metrics_replace_the_other_results() {
+    let limits = [("dissemination.t999", "med < 1ms")];
+    let mut study = study("requested", &[("nodes", &["8", "16"])], 2, &limits);
+    study.requested = vec![study.statistics[1]];
+    let text = short(&study, 80);
+    assert!(text.contains("Dissemination to 99.9%") && !text.contains("Bandwidth"), "{text}");
+    assert!(text.contains("more metrics: --full") && full(&study).contains("Bandwidth"), "{text}");
+    assert!(text.ends_with("pass: all fail dissemination.t999: med < 1ms\n"), "{text}");
 }
 
 #[test]

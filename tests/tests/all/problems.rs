@@ -104,7 +104,13 @@ fn sweep(reports: [&Report; 2]) -> String {
     };
     let points = reports.into_iter().zip(["a", "b"]).map(point).collect();
     let statistics = scorecard::statistics(&reports);
-    let study = Study { title: String::new(), keys: vec!["k".to_owned()], statistics, points };
+    let study = Study {
+        title: String::new(),
+        keys: vec!["k".to_owned()],
+        statistics,
+        requested: Vec::new(),
+        points,
+    };
     study.text(&wavetank::RenderOptions { width: 400, ..Default::default() })
 }
 
@@ -112,7 +118,8 @@ fn sweep(reports: [&Report; 2]) -> String {
 fn assert_sweep_shows(metric: &Metric, reports: [&Report; 2]) {
     let text = sweep(reports);
     let mut rows = text.lines().filter(|line| line.ends_with(&format!(" {}", metric.name)));
-    assert!(rows.any(|row| row.contains('✗') == metric.is_problem()), "{metric:?}: {text}");
+    assert!(rows.next().is_some(), "{metric:?}: {text}");
+    assert_eq!(text.contains("\nProblems\n"), metric.is_problem(), "{metric:?}: {text}");
     assert_eq!(text.ends_with("has problems: k=b\n"), metric.is_problem(), "{text}");
 }
 

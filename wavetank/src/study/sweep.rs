@@ -219,7 +219,13 @@ impl Sweep {
         });
         let keys = self.knobs.iter().map(|v| v.path.clone()).collect();
         let title = self.base.name.clone();
-        Study { title, keys, statistics, points: points.collect() }
+        Study {
+            title,
+            keys,
+            statistics,
+            requested: self.statistics.clone(),
+            points: points.collect(),
+        }
     }
 
     /// Aggregates the runs of an interrupted sweep. To keep points comparable, uses only the seeds

@@ -237,7 +237,8 @@ impl Outcome<'_> {
         let sides = NAMES.iter().zip(self.labels).map(|(name, label)| format!("{name}: {label}"));
         let mut document = Document {
             title: format!("{} vs. {}", self.labels[1], self.labels[0]),
-            tone,
+            // The HTML report says `PASS:` or `FAIL:` only if there are checks.
+            tone: if all && !self.has_checks { Tone::Plain } else { tone },
             verdict,
             facts: sides.chain(self.facts.clone()).collect(),
             origin: vec![("wavetank", env!("CARGO_PKG_VERSION").to_owned())],

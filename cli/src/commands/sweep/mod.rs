@@ -58,8 +58,8 @@ pub struct Args {
     /// network.loss=0%..5%:1% (repeatable). `preset` is short for `cluster.preset`
     #[arg(long, value_name = "KEY=V1,V2,...", required = true, value_parser = Knob::parse_list)]
     vary: Vec<Knob>,
-    /// Metric to show in addition to the scorecard, such as detection.all:p99 (repeatable)
-    /// [default: the metrics of the thresholds]
+    /// Metric to show under Results, such as detection.all:p99 (repeatable)
+    /// [default: the metrics that differ most]
     #[arg(long = "metric", value_name = "METRIC:AGG", value_parser = Statistic::parse)]
     statistics: Vec<Statistic>,
     #[command(flatten)]

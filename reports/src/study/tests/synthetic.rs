@@ -74,6 +74,7 @@ fn sweep(title: &str, keys: Keys<'_>, seeds: u64, limits: Limits<'_>, misses: bo
     });
     Study {
         title: title.into(),
+        requested: Vec::new(),
         points: points.collect(),
         keys: keys.iter().map(|k| k.0.to_owned()).collect(),
         statistics: [

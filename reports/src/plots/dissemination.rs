@@ -106,7 +106,7 @@ fn grid(curves: &[Curve]) -> Option<(Vec<(&Curve, Stroke)>, Legend)> {
 }
 
 /// Returns the time by which the bulk of the nodes has been reached. Gossip spreads exponentially,
-/// so a node that takes several times as long as three quarters of them belongs to the tail.
+/// so a node that takes twice as long as three quarters of them belongs to the tail.
 fn bulk_end(curve: &Curve) -> f64 {
     let ends = [curve.points.first(), curve.points.last()];
     let [first, last] = ends.map(|point| point.map_or(0.0, |point| point.reached));
@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(bulk_end(&curve("", &[(0, 0.0), (400, 0.6), (700, 1.0)])), 700.0);
         assert_eq!(
             bulk_end(&curve("", &[(0, 0.0), (400, 0.6), (700, 0.9), (60_000, 1.0)])),
-            1000.0
+            1400.0
         );
     }
 

@@ -189,7 +189,7 @@ fn the_verdict_counts_problems_and_warnings_but_not_symptoms() {
         (&symptom, &[][..], "No problems found"),
         (&symptom, passing, "PASS: 1 of 1 threshold met; no problems found"),
         (&problem, passing, "PASS: 1 of 1 threshold met, with 1 problem"),
-        (&skipped, &[], "Warning: Skipped failover: the run ended first"),
+        (&skipped, &[], "Warning: Did not complete failover: the run ended first"),
         (&skipped, &[], "Finished with 1 warning"),
         (&stuck, &[], "Finished with 1 incomplete update"),
         (&outage, &[], "Finished with a write outage (max 37.0s)"),

@@ -103,6 +103,9 @@ fn is_go_source(text: &str) -> bool {
 ///
 /// Returns an error if no product matches or several match equally well.
 pub fn guess(files: &[File<'_>]) -> Result<Guess, String> {
+    if let Some(key) = crate::consul::response_evidence(files) {
+        return Ok(Guess { product: Product::Consul, evidence: vec![key] });
+    }
     // Go source may contain keywords of any product.
     if files.iter().any(|file| is_go_source(file.text)) {
         return Ok(Guess { product: Product::Memberlist, evidence: vec!["func"] });

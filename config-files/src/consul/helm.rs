@@ -96,7 +96,7 @@ pub fn parse(
     chart.datacenter = datacenter.map(str::to_lowercase).or(chart.datacenter.take());
     let image = |section| tree.get(section)?.get("image").filter(|image| image.text().is_some());
     if let Some(image) = image("server").or_else(|| image("global")) {
-        chart.version = image.text().and_then(release).map(|version| (version, image.span));
+        chart.version = image.text().and_then(image_release).map(|version| (version, image.span));
     }
     let is_read = |e: &&Pair| {
         ["extraConfig", "gossipEncryption", "image"].iter().any(|key| e.value.get(key).is_some())
@@ -125,8 +125,12 @@ pub fn parse(
 }
 
 /// Returns the release in an image name such as `hashicorp/consul-enterprise:1.17.3-ent`.
-fn release(image: &str) -> Option<String> {
-    let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
+fn image_release(image: &str) -> Option<String> {
+    release(image.split('@').next()?.rsplit_once(':')?.1)
+}
+
+/// Returns the release in a tag or version such as `1.17.3+ent`.
+pub fn release(tag: &str) -> Option<String> {
     let version = tag.trim_start_matches('v').split(['-', '+']).next()?;
     let numbers = version.split('.').map(|number| number.parse().ok());
     let numbers: Vec<u32> = numbers.collect::<Option<_>>()?;

@@ -6,6 +6,7 @@
 //! pool's block is an error.
 
 mod helm;
+mod runtime;
 mod services;
 mod table;
 mod write;
@@ -41,7 +42,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let only_flags = files.iter().all(has_flags);
     let flags = all_flags(files);
     let is_on = |flag: &Pair| flag.value.text().map(normalize_go_bool) == Some("true");
-    let dev = flags.iter().rfind(|flag| flag.key == "dev").is_some_and(is_on);
+    let mut dev = flags.iter().rfind(|flag| flag.key == "dev").is_some_and(is_on);
     let fragments = flags.iter().filter(|flag| flag.key == "hcl");
     let fragments = fragments.filter_map(|f| Some(File { name: "-hcl", text: f.value.text()? }));
     let is_yaml = |index: &usize| helm::is_yaml(&files[*index]);
@@ -54,11 +55,20 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let mut sources = SourceFiles::new(files);
     let mut trees: Vec<Node> = Vec::new();
     let mut chart = helm::Chart::default();
+    let mut responses = Vec::new();
     for (index, file) in files.iter().enumerate() {
         if helm::is_yaml(file) {
             trees.extend(helm::parse(&mut sources, index, pool, &mut chart));
-        } else if !file.is_flags() {
-            trees.extend(hcl::parse_or_json(&mut sources, index));
+        } else if !file.is_flags()
+            && let Some(tree) = hcl::parse_or_json(&mut sources, index)
+        {
+            if runtime::evidence(&tree).is_none() {
+                trees.push(tree);
+            } else if let Some(response) = runtime::Response::new(&mut sources, tree, pool) {
+                dev |= response.is_dev();
+                trees.push(response.to_config());
+                responses.push(response);
+            }
         }
     }
     let configures_nothing = trees.is_empty() && flags.is_empty() && !chart.has_values;
@@ -107,9 +117,18 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     agents(files, Pool::Wan).inspect(|servers| builder.servers.count(servers));
     let datacenter = datacenter(&trees, &flags).or(chart.datacenter.take());
     chart.apply(&mut builder);
+    for response in &responses {
+        response.apply(&mut builder);
+    }
     definitions.apply(&mut builder);
     note_rules(&mut builder, pool, dev);
     Ok(Imported { datacenter, ..builder.finish()? })
+}
+
+/// Returns the key that identifies one of the files as a response of `/v1/agent/self`.
+pub fn response_evidence(files: &[File<'_>]) -> Option<&'static str> {
+    let mut json = (0..files.len()).filter(|file| files[*file].is_json());
+    json.find_map(|file| runtime::evidence(&hcl::json_object(&mut SourceFiles::new(files), file)?))
 }
 
 /// Returns the datacenter in lowercase, as the agent uses it. Flags override files.

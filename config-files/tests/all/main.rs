@@ -13,6 +13,7 @@ mod memberlist;
 mod nomad;
 mod placeholders;
 mod remarks;
+mod runtime;
 mod scenario;
 mod serf;
 mod servers;

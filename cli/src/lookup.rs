@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use wavetank::{
     Plan, Scenario, Slot,
-    config_files::{Imported, Product},
+    config_files::{File, Imported, Product, refuse_foreign},
     operator::slot_of,
     scenarios::{
         default_text,
@@ -93,6 +93,9 @@ pub fn scenario(argument: &str, screen: &Screen) -> Result<Scenario, Failure> {
             return Err(Failure::Usage(format!(
                 "`{argument}` contains results, not a scenario; use the scenario.yaml in the results directory"
             )));
+        }
+        if !is_scenario(scenario.text()) && !scenario.text().trim().is_empty() {
+            refuse_foreign(&[File { name: argument, text: scenario.text() }])?;
         }
         return Ok(scenario);
     }

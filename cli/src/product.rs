@@ -9,7 +9,7 @@ use clap::builder::TypedValueParser;
 use wavetank::{
     Scenario,
     applications::Config,
-    config_files::{File, Imported, NoteKind, Origin, Pool, Product, guess, import},
+    config_files::{File, IMPORT_HINT, Imported, NoteKind, Origin, Pool, Product, guess, import},
     scenarios::{
         Layer,
         files::{MAX_FILE_BYTES, read_text, read_text_from},
@@ -251,6 +251,10 @@ pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
         return Ok(vec![("<stdin>".to_owned(), text)]);
     }
     if !path.is_dir() {
+        let extension = path.extension().and_then(|extension| extension.to_str());
+        if path.is_file() && matches!(extension, Some("gz" | "tgz" | "tar")) {
+            return Err(unreadable(path, &format!("the file is an archive; {IMPORT_HINT}")));
+        }
         let text = read_text(path, MAX_FILE_BYTES).map_err(|why| unreadable(path, &why))?;
         return Ok(vec![(path.display().to_string(), text)]);
     }

@@ -10,7 +10,7 @@ use wavetank_scenarios::{ConfigValue, Problems};
 use crate::{
     ExportOptions, ExportResult, Exported, File, Form, Imported, Origin, Pool, Product,
     export::export_settings,
-    flags, hcl,
+    flags, foreign, hcl,
     import_builder::ImportBuilder,
     keys::{self, Key, KeyMeaning},
     preset_config,
@@ -63,8 +63,9 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         let (entries, prefix) = if is_flag {
             (read_flags(index, &mut builder), "--")
         } else {
-            let root = hcl::json_object(&mut builder.sources, index);
-            (root.map_or(Vec::new(), |root| root.pairs().to_vec()), "")
+            let Some(root) = hcl::json_object(&mut builder.sources, index) else { continue };
+            foreign::check_structure(&mut builder, &root, KEYS);
+            (root.pairs().to_vec(), "")
         };
         let custom =
             &mut |builder: &mut ImportBuilder<'_>, key: &str, meaning: KeyMeaning, entry: &Pair| {

@@ -146,8 +146,6 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
         (0..files.len()).map(|i| is_flags(files[i].text) && !is_chart(i)).collect();
     let mut state = ImportState {
         randomize_node_name: true,
-        // An export with only default values is empty, and must be importable.
-        sets_memberlist: files.iter().all(|f| f.text.trim().is_empty()),
         only_flags: holds_flags.iter().all(|flags| *flags),
         is_chart: (0..files.len()).any(is_chart),
         ..ImportState::default()

@@ -21,6 +21,7 @@ mod docker;
 mod dskit;
 mod export;
 mod flags;
+mod foreign;
 mod guess;
 mod hcl;
 mod import_builder;
@@ -45,6 +46,7 @@ use wavetank_applications::Config;
 use wavetank_scenarios::{Problems, presets};
 
 pub use export::{ExportOptions, Form, OnInexpressible};
+pub use foreign::{IMPORT_HINT, refuse_foreign};
 pub use guess::{Guess, guess};
 pub use model::{
     Exported, File, Imported, Inexpressible, Note, NoteKind, Origin, Pool, Product, Service,
@@ -67,6 +69,7 @@ pub fn import(
     product: Option<Product>,
     pool: Pool,
 ) -> Result<Imported, Problems> {
+    refuse_foreign(files)?;
     let guessed = match product {
         Some(_) => None,
         None => Some(guess(files).map_err(|message| {

@@ -15,7 +15,7 @@ use wavetank_scenarios::{
 use crate::{
     ExportOptions, ExportResult, Exported, File, Form, Imported, Pool, Product,
     export::{ExportSettings, export_settings, label_text},
-    hcl,
+    foreign, hcl,
     import_builder::ImportBuilder,
     keys::{self, Key, KeyMeaning, key_of},
     preset_config,
@@ -120,6 +120,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
             builder.sources.problem(inner.span, message, "memberlist settings", Some(help));
             continue;
         }
+        foreign::check_structure(&mut builder, &root, &FIELDS);
         let custom = &mut read_nanoseconds;
         keys::read(&mut builder, root.pairs(), "", &FIELDS, custom);
     }

@@ -7,7 +7,7 @@ use wavetank_scenarios::Problems;
 use crate::{
     ExportOptions, ExportResult, File, Imported, Pool, Product,
     export::{encryption_note, export_settings},
-    hcl,
+    foreign, hcl,
     import_builder::ImportBuilder,
     keys::{self, AUTOPILOT, JOIN, Key, KeyMeaning, LEAVE, SAME_NAME},
     preset_config, servers,
@@ -75,6 +75,7 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     let mut builder =
         ImportBuilder::new(sources, Product::Nomad, pool, "nomad", "memberlist-wan", key);
     for tree in &trees {
+        foreign::check_structure(&mut builder, tree, TOP);
         keys::read(&mut builder, tree.pairs(), "", TOP, &mut |builder, key, _, entry| {
             servers::read(builder, key, entry);
             if key == "server.enabled" {

@@ -5,7 +5,7 @@
 //! files in ConfigMaps.
 
 use crate::{
-    File, NoteKind, Pool, hcl,
+    File, NoteKind, Pool, foreign, hcl,
     import_builder::ImportBuilder,
     size::Size,
     source_files::{Node, NodeKind, Pair, SourceFiles, SourceSpan},
@@ -37,6 +37,10 @@ pub struct Chart {
 
 /// The environment variable that the official image writes to a config file.
 const LOCAL_CONFIG: &str = "CONSUL_LOCAL_CONFIG";
+
+/// Keys under the chart's `global`. Prometheus and Alertmanager have a section of the same name.
+const GLOBAL_KEYS: &str =
+    "enabled name domain image datacenter gossipEncryption tls acls federation metrics peering";
 
 /// Returns whether a file is YAML, such as Helm values.
 pub fn is_yaml(file: &File<'_>) -> bool {
@@ -76,8 +80,22 @@ pub fn parse(
     chart: &mut Chart,
 ) -> Vec<Node> {
     let documents = yaml::documents(sources, index).unwrap_or_default();
-    let is_values =
-        |root: &Node| ["global", "server", "client"].iter().any(|key| root.get(key).is_some());
+    let is_pool = |pair: &Pair| matches!(&*pair.key, "gossip_lan" | "gossip_wan");
+    // The chart takes `extraConfig` as a string, which `extra_config` checks.
+    let is_misplaced = |pair: &&Pair| {
+        pair.value.get("extraConfig").is_none()
+            && (is_pool(pair) || foreign::contains(&pair.value, &is_pool))
+    };
+    if let Some(pair) = documents.iter().flat_map(Node::pairs).find(is_misplaced) {
+        let help =
+            "write the settings as HCL or JSON; in Helm values, put the JSON in `extraConfig`";
+        sources.problem(pair.key_span, "Consul does not read YAML settings", "", Some(help));
+    }
+    let is_values = |root: &Node| {
+        let has = |section, key: &str| root.get(section).is_some_and(|s| s.get(key).is_some());
+        ["server", "client"].iter().any(|key| root.get(key).is_some_and(|s| s.text().is_none()))
+            || GLOBAL_KEYS.split(' ').any(|key| has("global", key))
+    };
     let Some(tree) = documents.into_iter().find(is_values) else { return Vec::new() };
     chart.has_values = true;
     if let Some(client) = tree.get("client").filter(|_| pool == Pool::Lan) {

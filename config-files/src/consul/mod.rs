@@ -16,7 +16,7 @@ use wavetank_scenarios::{ConfigKey, ConfigValue, Problems, parse_duration};
 use crate::{
     File, Imported, NoteKind, Origin, Pool, Product,
     containers::{Container, containers},
-    flags, hcl,
+    flags, foreign, hcl,
     import_builder::{ImportBuilder, normalize_go_bool},
     keys::{self, JOIN, Key, KeyMeaning},
     preset_config, servers,
@@ -102,6 +102,11 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     }
     let mut definitions = services::Entries::default();
     for tree in &trees {
+        foreign::check_structure(&mut builder, tree, &table);
+        // Nomad has a block of this name.
+        if let Some(server) = tree.get("server").filter(|value| value.children().next().is_some()) {
+            builder.wrong_type("server", server, "true or false");
+        }
         let custom = &mut |builder: &mut ImportBuilder<'_>, key: &str, meaning, entry: &Pair| {
             servers::read(builder, key, entry);
             key == "bootstrap_expect" && read_servers(builder, key, entry, pool)

@@ -6,6 +6,7 @@ mod alertmanager;
 mod consul;
 mod docker;
 mod dskit;
+mod foreign;
 mod guess;
 mod kit;
 mod label;

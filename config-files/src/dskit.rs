@@ -153,6 +153,9 @@ pub fn import(files: &[File<'_>], pool: Pool) -> Result<Imported, Problems> {
     for (file, _) in holds_flags.iter().enumerate().filter(|(_, flags)| !**flags) {
         read_yaml(file, &mut builder, &mut state);
     }
+    if let Some(values) = Values::find(&state.roots) {
+        values.apply_zone_awareness(&mut builder);
+    }
     for flag in std::mem::take(&mut state.arguments) {
         read_flag(&flag, &mut builder, &mut state);
     }
@@ -364,7 +367,10 @@ fn read_template(builder: &mut ImportBuilder<'_>, at: SourceSpan) -> Option<Vec<
     for line in template.conditional_lines {
         let name = text[line.range()].split(':').next().unwrap_or_default();
         let mut known = keys::each_key(KEYS).chain(keys::each_key(ring::KEYS));
-        if known.any(|(key, meaning)| key == name && matches!(meaning, Setting(_))) {
+        let is_evaluated =
+            name == values::ZONE_AWARENESS && text[at.range()].contains(values::ZONE_CONDITION);
+        if !is_evaluated && known.any(|(key, meaning)| key == name && matches!(meaning, Setting(_)))
+        {
             let text = format!("skipped because it is inside a template condition; {RENDER_HINT}");
             builder.note(NoteKind::UnreadSource, name, line, text);
         }

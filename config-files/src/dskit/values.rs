@@ -1,9 +1,12 @@
 //! Recognizes values files of the Mimir, Loki, Tempo and Pyroscope Helm charts, and reads the number
 //! of ingesters from them.
 
+use wavetank_scenarios::ConfigValue::Flag;
+
 use super::ring::Program;
 use crate::{
-    File,
+    File, NoteKind, Origin,
+    import_builder::ImportBuilder,
     size::Size,
     source_files::{Node, NodeKind, Pair, SourceFiles},
     yaml,
@@ -48,6 +51,11 @@ const DEPENDENCIES: [&str; 3] = ["mimir", "loki", "tempo"];
 /// The number of ingesters that the charts deploy by default, and their default number of zones.
 const DEFAULT_REPLICAS: u32 = 3;
 
+/// The ring setting that the charts derive from [`ZONE_CONDITION`].
+pub const ZONE_AWARENESS: &str = "zone_awareness_enabled";
+/// The chart value that spreads the ingesters over zones.
+pub const ZONE_CONDITION: &str = "ingester.zoneAwareReplication.enabled";
+
 /// The values of one chart, from one or more files. Later files take precedence.
 pub struct Values<'v> {
     /// The chart.
@@ -71,6 +79,7 @@ fn identify(values: &Node) -> Option<(Chart, &'static str)> {
     let is_workload = |node: &Node| {
         ["replicas", "resources", "autoscaling", "persistence", "persistentVolume"]
             .iter()
+            .chain(&["zoneAwareReplication"])
             .any(|key| node.get(key).is_some())
     };
     let mode = values.get("deploymentMode").and_then(Node::text).unwrap_or_default();
@@ -151,6 +160,50 @@ impl<'v> Values<'v> {
         }
     }
 
+    /// Returns whether the chart deploys the ingesters in zones. Mimir's chart does so by default
+    /// since 4.0, and Loki's in distributed mode.
+    fn has_zones(&self) -> bool {
+        let enabled = self.text(ZONE_CONDITION).map(|text| text.eq_ignore_ascii_case("true"));
+        match (self.chart, self.text("deploymentMode")) {
+            (Chart::Loki, Some(mode)) => mode.ends_with("Distributed") && enabled != Some(false),
+            (chart, _) => enabled.unwrap_or(chart == Chart::Mimir),
+        }
+    }
+
+    /// Applies the ring settings that the chart derives from `zoneAwareReplication`. Call this after
+    /// reading the YAML and before reading the flags.
+    pub fn apply_zone_awareness(&self, builder: &mut ImportBuilder<'_>) {
+        // Loki's chart uses flags, which override the configuration. The other charts use their
+        // base configuration, which the values can override or replace.
+        let uses_flags = self.chart == Chart::Loki;
+        let is_replaced = self.own_config().is_some_and(|config| !config.contains(ZONE_CONDITION));
+        if !self.has_zones() || is_replaced && !uses_flags {
+            return;
+        }
+        if uses_flags {
+            builder.set("unregister", "", Flag(false), Origin::Product, None);
+        }
+        let migration = |key| self.get(&format!("ingester.zoneAwareReplication.migration.{key}"));
+        let is_on = |node: &&Node| node.text() == Some("true");
+        if let Some(enabled) = migration("enabled").filter(is_on)
+            && migration("writePath").filter(is_on).is_none()
+        {
+            let key = "ingester.zoneAwareReplication.migration";
+            let text = "writes ignore zones until `writePath` is true";
+            builder.note(NoteKind::Quirk, key, enabled.span, text);
+            return builder.set_at(ZONE_AWARENESS, key, Flag(false), enabled.span);
+        }
+        let is_overridden = builder.is_set(ZONE_AWARENESS) && !uses_flags;
+        builder.set_default(ZONE_AWARENESS, Flag(true));
+        match self.get(ZONE_CONDITION) {
+            _ if is_overridden => {}
+            Some(value) => builder.set_at(ZONE_AWARENESS, ZONE_CONDITION, Flag(true), value.span),
+            None => {
+                builder.set(ZONE_AWARENESS, ZONE_CONDITION, Flag(true), Origin::Product, None);
+            }
+        }
+    }
+
     /// Returns the number of pods that run an ingester.
     pub fn size(&self) -> Size {
         let mode = self.text("deploymentMode").unwrap_or_default();
@@ -180,13 +233,7 @@ impl<'v> Values<'v> {
         };
         let (key, value) = keys.iter().find_map(|key| Some((path(key), self.get(&path(key))?)))?;
         let replicas: u32 = value.text()?.parse().ok().filter(|count| *count > 0)?;
-        let is_zone_aware = match self.text(&path("zoneAwareReplication.enabled")) {
-            Some(enabled) => enabled == "true",
-            None => {
-                self.chart == Chart::Mimir
-                    || component == "ingester" && self.get("deploymentMode").is_some()
-            }
-        };
+        let is_zone_aware = component == "ingester" && self.has_zones();
         let zones = self.get(&path("zoneAwareReplication.zones"));
         let zones = zones.map_or(DEFAULT_REPLICAS, |zones| zones.children().count() as u32);
         let rounded = replicas.checked_next_multiple_of(zones).filter(|_| is_zone_aware);

@@ -715,3 +715,33 @@ fn notes_agree_with_the_settings() {
         "{one}"
     );
 }
+
+#[test]
+fn charts_turn_zone_aware_replication_into_ring_settings() {
+    let zones = |keys: &str| format!("ingester: {{zoneAwareReplication: {{{keys}}}}}\n");
+    let (on, off) = (zones("enabled: true"), zones("enabled: false"));
+    let ring = "{structuredConfig: {ingester: {ring: {zone_awareness_enabled: false}}}}";
+    let base = "mimir:\n  config: |\n    memberlist: {}\n    ingester:\n      ring:\n";
+    let condition = "        {{- if .Values.ingester.zoneAwareReplication.enabled }}\n        \
+        zone_awareness_enabled: true\n        {{- end }}\n";
+    for (text, wanted) in [
+        ("mimir: {}".to_owned(), true),
+        (on.clone(), true),
+        (format!("{off}mimir: {{}}"), false),
+        (format!("{on}mimir: {ring}"), false),
+        (format!("{on}{base}"), false),
+        (format!("{on}{base}{condition}"), true),
+        (zones("migration: {enabled: true}") + "mimir: {}", false),
+        (zones("migration: {enabled: true, writePath: true}") + "mimir: {}", true),
+        ("deploymentMode: Distributed".to_owned(), true),
+        (format!("{off}deploymentMode: Distributed"), false),
+        (format!("{on}deploymentMode: SimpleScalable"), false),
+        ("tempo: {}\ningester: {replicas: 3}".to_owned(), false),
+    ] {
+        let imported = read(Product::Dskit, &text);
+        assert_eq!(imported.config.app.unwrap().zone_awareness_enabled, wanted, "{text}");
+        assert_eq!(notes(&imported, NoteKind::UnreadSource), "", "{text}");
+    }
+    let loki = read(Product::Dskit, "deploymentMode: Distributed");
+    assert_eq!(setting(&loki, "unregister").0, "false");
+}

@@ -128,7 +128,7 @@ pub struct Changes {
     /// first seed
     #[arg(long, value_name = "N|A..B", value_parser = seeds)]
     pub seeds: Option<Seeds>,
-    /// Total number of nodes (groups are scaled proportionally)
+    /// Total number of nodes (servers are kept, and other groups are scaled proportionally)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub nodes: Option<u32>,
     /// Override a setting or scenario key, such as GossipInterval=500ms, network.loss=1% or

@@ -180,10 +180,16 @@ pub fn idle_scenario(
         Some(imported) => imported.idle_scenario(nodes, loss, latency),
         None => idle_text(preset, nodes, loss, latency),
     };
-    let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str()).unwrap_or(preset);
-    let name = format!("\"{}\"", folder::safe_name(stem));
-    let scenario = Scenario::raw("cluster", &text).set("name", name).set("duration", "1m");
-    without_coordinates(scenario, preset)
+    let scenario = named_after(Scenario::raw("cluster", &text), name, preset);
+    without_coordinates(scenario.set("duration", "1m"), preset)
+}
+
+/// Names a generated scenario after `file`, or after `preset` if the file has no name.
+pub fn named_after(scenario: Scenario, file: &str, preset: &str) -> Scenario {
+    let stem = Path::new(file).file_stem().and_then(|stem| stem.to_str());
+    let has_name = file != "-" && !file.starts_with("/dev/fd/");
+    let name = folder::safe_name(stem.filter(|_| has_name).unwrap_or(preset));
+    scenario.set("name", format!("\"{name}\""))
 }
 
 /// Turns off Serf's coordinates, which take a fifth of the run time and affect no other metric.

@@ -91,7 +91,13 @@ impl Source {
                  run `wavetank scenarios` to list others"
             ));
             let limit = self.duration.unwrap_or(Nanos::MAX);
-            Scenario::raw("default", &default_text_within(preset, nodes, [loss, latency], limit))
+            let Some(imported) = imported else {
+                let text = default_text_within(preset, nodes, [loss, latency], limit);
+                return Scenario::raw("default", &text);
+            };
+            let text = imported.scenario_within(nodes, [loss, latency], limit);
+            let file = self.config.config.first().map_or(preset, String::as_str);
+            lookup::named_after(Scenario::raw("default", &text), file, preset)
         };
         self.scenario_or(name, default, screen)
     }
@@ -141,6 +147,7 @@ impl Source {
             let of_preset = &presets::get(preset).unwrap_or(&presets::PRESETS[0]).config;
             let config = imported.map_or(of_preset, |imported| &imported.config);
             let text = Workload { preset, config, nodes, loss, latency }.dissemination_text();
+            let text = imported.map(|imported| imported.written_into(&text, nodes)).unwrap_or(text);
             lookup::without_coordinates(Scenario::raw("updates", &text), preset)
         };
         Ok(self.generated_or(name, default, screen)?.0)

@@ -2,8 +2,9 @@
 
 use std::fmt::Write;
 
+use wavetank_protocol::{Nanos, time::MINUTE};
 use wavetank_scenarios::{
-    CONFIG_KEYS, ConfigKey, Layer, Problem, canonical_key, default_text, idle_text, presets,
+    CONFIG_KEYS, ConfigKey, Layer, Problem, canonical_key, default_text_within, idle_text, presets,
     yaml::{Node, documents},
 };
 
@@ -30,12 +31,25 @@ impl Imported {
     /// Returns the default scenario as YAML, with the imported settings and a comment on each
     /// value's origin. `loss` and `latency` use the syntax of the `network` section.
     pub fn scenario(&self, nodes: u32, loss: Option<&str>, latency: Option<&str>) -> String {
-        let mut text = default_text(self.preset, nodes, loss, latency);
-        if self.product == Product::Nomad && self.server_count().is_some_and(|n| n < nodes) {
-            // Nomad's clients have no metadata, because they do not gossip.
-            text = text.replace("update: {nodes: {", "update: {nodes: {nodes: servers, ");
+        self.scenario_within(nodes, [loss, latency], Nanos::MAX)
+    }
+
+    /// Like [`Self::scenario`], but compresses the timeline if it would last longer than `limit`.
+    /// A service fails only if there is time for it to recover.
+    pub fn scenario_within(&self, nodes: u32, network: [Option<&str>; 2], limit: Nanos) -> String {
+        let text = default_text_within(self.preset, nodes, network, limit);
+        let mut out = self.written_into(&text, nodes);
+        let has_check = |service: &&Service| service.keys.iter().any(|(key, _)| *key == "check");
+        if let Some(Service { name, .. }) = self.services.iter().find(has_check)
+            && limit >= 4 * MINUTE
+        {
+            let target = format!("service: {}, nodes: {{pick: 1}}", scalar("service", name));
+            let _ = writeln!(
+                out,
+                "  - {{at: {{from: 10s, to: 30s}}, for: 3m, fail-service: {{{target}}}}}"
+            );
         }
-        self.written_into(&text, nodes)
+        out
     }
 
     /// Like [`Self::scenario`], without a timeline.
@@ -44,9 +58,14 @@ impl Imported {
     }
 
     /// Adds the settings, the servers and the services to a generated scenario.
-    fn written_into(&self, text: &str, nodes: u32) -> String {
+    pub fn written_into(&self, text: &str, nodes: u32) -> String {
+        let mut text = text.to_owned();
+        if self.product == Product::Nomad && self.server_count().is_some_and(|n| n < nodes) {
+            // Nomad's clients have no metadata, because they do not gossip.
+            text = text.replace("update: {nodes: {", "update: {nodes: {nodes: servers, ");
+        }
         let preset = format!("  preset: {}\n", self.preset);
-        let (before, after) = text.split_once(&preset).unwrap_or((text, ""));
+        let (before, after) = text.split_once(&preset).unwrap_or((&text, ""));
         let mut out = format!("# Settings imported from {}.\n", self.title());
         if nodes == self.nodes {
             let _ = writeln!(out, "# Cluster size: {}.", single_line(&self.describe_nodes()));
@@ -88,17 +107,8 @@ impl Imported {
         }
         out += if self.dns.is_empty() { "" } else { "dns:\n" };
         out.extend(self.dns.iter().map(|setting| line("  ", setting)));
-        if timeline.is_empty() {
-            return out;
-        }
-        out.extend(["timeline:\n", timeline]);
-        let has_check = |service: &&Service| service.keys.iter().any(|(key, _)| *key == "check");
-        if let Some(Service { name, .. }) = self.services.iter().find(has_check) {
-            let target = format!("service: {}, nodes: {{pick: 1}}", scalar("service", name));
-            let _ = writeln!(
-                out,
-                "  - {{at: {{from: 10s, to: 30s}}, for: 3m, fail-service: {{{target}}}}}"
-            );
+        if !timeline.is_empty() {
+            out.extend(["timeline:\n", timeline]);
         }
         out
     }

@@ -230,7 +230,7 @@ mod tests {
                     Ok(changed) => changed,
                     // Its member names have no index, so no group can have more than one member.
                     Err(_) if nodes.is_some() && builtin.name == "serf-tutorial" => continue,
-                    // All of its nodes are servers, and at most 64 servers are allowed.
+                    // All of its nodes are servers, which keep their number.
                     Err(_) if nodes.is_some() && builtin.name == "consul-autopilot" => continue,
                     Err(problems) => panic!("{}: {problems:?}", builtin.name),
                 };

@@ -23,7 +23,7 @@ pub struct Overrides {
     /// Paths and YAML values, such as `("cluster.config.gossip_interval", "500ms")`. Settings may
     /// use their Go field names. A server setting such as `raft_multiplier` needs no path.
     pub set: Vec<(String, String)>,
-    /// Total number of nodes; groups keep their proportions.
+    /// Total number of nodes. Servers keep their number, and other groups keep their proportions.
     pub nodes: Option<u32>,
     /// The seed for a single run.
     pub seed: Option<u64>,
@@ -282,29 +282,51 @@ impl Edit<'_> {
         *node = value;
     }
 
-    /// `--nodes N`: groups keep their proportions, as in [`apportion`].
+    /// `--nodes N`: servers keep their number, and other groups keep their proportions, as in
+    /// [`apportion`].
     fn scale(&mut self, root: &mut Node, total: u32) {
         let nodes = self.number(u64::from(total));
         let Some(cluster) = value_mut(root, "cluster") else {
             return put(root, "cluster", nodes.nested_under("nodes"));
         };
+        let servers = SERVER_SECTIONS.iter().find_map(|key| cluster.get(key)?.get("servers"));
+        let servers = servers.iter().flat_map(|one| one.children().chain([*one]));
+        let servers: Vec<String> = servers.filter_map(Node::text).map(str::to_owned).collect();
         let Some(groups) = value_mut(cluster, "groups") else {
+            let count = servers.first().and_then(|count| count.parse::<u32>().ok());
+            if let Some(count) = count.filter(|count| *count > total) {
+                let message = format!("too few nodes: the cluster keeps its {count} servers");
+                return self.problem(self.whole(), &message, &format!("must be at least {count}"));
+            }
             return put(cluster, "nodes", nodes);
         };
         let NodeKind::List(groups) = &mut groups.kind else { return };
         let count = |group: &Node| group.get("nodes")?.plain()?.parse().ok().filter(|n| *n > 0);
         // A group without a valid number is reported when the groups are read.
         let Some(counts) = groups.iter().map(count).collect::<Option<Vec<u32>>>() else { return };
-        if (total as usize) < counts.len() {
-            let message =
-                format!("too few nodes: cannot split {total} across {} groups", counts.len());
-            return self.problem(
-                self.whole(),
-                &message,
-                &format!("must be at least {}", counts.len()),
-            );
+        let is_server = |group: &Node| {
+            group.get("name").and_then(Node::text).is_some_and(|n| servers.iter().any(|s| s == n))
+        };
+        let (fixed, others): (Vec<_>, Vec<_>) =
+            groups.iter_mut().zip(counts).partition(|(group, _)| is_server(group));
+        let kept = fixed.iter().fold(0, |sum: u32, (_, count)| sum.saturating_add(*count));
+        let (groups, counts): (Vec<_>, Vec<_>) = others.into_iter().unzip();
+        if kept > 0 && groups.is_empty() && total != kept {
+            let message = "cannot resize a cluster that has only servers";
+            let label = "add a group of clients, or use `--set cluster.groups.NAME.nodes=N`";
+            return self.problem(self.whole(), message, label);
         }
-        for (group, nodes) in groups.iter_mut().zip(apportion(&counts, total)) {
+        let least = kept.saturating_add(counts.len() as u32);
+        if total < least {
+            let message = match kept {
+                0 => format!("too few nodes: cannot split {total} across {least} groups"),
+                _ => format!("too few nodes: the cluster keeps its {kept} servers"),
+            };
+            let why =
+                if kept == 0 || counts.is_empty() { "" } else { ", with one client per group" };
+            return self.problem(self.whole(), &message, &format!("must be at least {least}{why}"));
+        }
+        for (group, nodes) in groups.into_iter().zip(apportion(&counts, total - kept)) {
             put(group, "nodes", self.number(u64::from(nodes)));
         }
     }
@@ -374,6 +396,33 @@ mod tests {
         assert_eq!(apportion(&[1, 1, 1], 5), [2, 2, 1]);
         assert_eq!(apportion(&[1000, 1], 10), [9, 1]);
         assert_eq!(apportion(&[40, 24], 64), [40, 24]);
+    }
+
+    #[test]
+    fn resizing_keeps_the_servers() {
+        let sizes = |cluster: &str, nodes| {
+            let text = format!("version: 1\nname: a\nduration: 9s\ncluster: {{{cluster}}}");
+            let overrides = Overrides { nodes: Some(nodes), ..Overrides::default() };
+            match crate::load(crate::Source::new("a", &text), &overrides) {
+                Ok(ok) => {
+                    let sizes: Vec<u32> = ok.plan.cluster.groups.iter().map(|g| g.nodes).collect();
+                    format!("{sizes:?}")
+                }
+                Err(problems) => problems.0[0].label.clone(),
+            }
+        };
+        let groups = "preset: consul, groups: [{name: a, nodes: 3}, {name: b, nodes: 2}";
+        let mixed = format!(
+            "{groups}, {{name: c, nodes: 400}}, {{name: d, nodes: 100}}], consul: {{servers: [a, b]}}"
+        );
+        assert_eq!(sizes(&mixed, 55), "[3, 2, 40, 10]");
+        assert_eq!(sizes(&mixed, 7), "[3, 2, 1, 1]");
+        assert_eq!(sizes(&mixed, 6), "must be at least 7, with one client per group");
+        assert_eq!(sizes(&format!("{groups}], consul: {{servers: a}}"), 50), "[3, 47]");
+        let only_servers = format!("{groups}], consul: {{servers: [a, b]}}");
+        assert_eq!(sizes(&only_servers, 5), "[3, 2]");
+        assert!(sizes(&only_servers, 9).starts_with("add a group of clients"));
+        assert_eq!(sizes("preset: nomad, nodes: 9, nomad: {servers: 5}", 4), "must be at least 5");
     }
 
     proptest! {

@@ -137,7 +137,7 @@ impl Scenario {
         self
     }
 
-    /// Overrides keys using `--vary` names: `nodes` scales all groups, `preset` means
+    /// Overrides keys using `--vary` names: `nodes` resizes the cluster, `preset` means
     /// `cluster.preset`, and any other key is a path for [`Self::set`].
     #[must_use]
     pub fn with_settings(self, settings: &[(String, String)]) -> Self {
@@ -177,7 +177,8 @@ impl Scenario {
         self
     }
 
-    /// Sets the total number of nodes; groups keep their proportions.
+    /// Sets the total number of nodes. Servers keep their number, and other groups keep their
+    /// proportions.
     #[must_use]
     pub fn nodes(mut self, nodes: u32) -> Self {
         self.overrides.nodes = Some(nodes);

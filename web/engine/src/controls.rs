@@ -47,9 +47,15 @@ pub struct Control {
 pub fn of(scenario: &CheckedScenario) -> Vec<Control> {
     let plan = &scenario.plan;
     let mut sizes = range_values(MEMBERS);
-    // Groups shrink in proportion, but a number of servers stays the same.
-    if let (Some(servers), [_]) = (&plan.cluster.servers, &plan.cluster.groups[..]) {
-        sizes.retain(|size| size.parse().is_ok_and(|size: u32| size >= servers.slots.len()));
+    // The servers stay the same, and each group of clients keeps at least one node.
+    if let Some(servers) = &plan.cluster.servers {
+        let clients = plan.cluster.each_slot().filter(|(slot, ..)| !servers.slots.contains(*slot));
+        let mut groups: Vec<&str> = clients.map(|(_, group, _)| group.name.as_str()).collect();
+        groups.dedup();
+        let has_groups = scenario.settings().iter().all(|(path, _)| path != "cluster.nodes");
+        let least = servers.slots.len() + if has_groups { groups.len() as u32 } else { 0 };
+        let is_fixed = has_groups && groups.is_empty();
+        sizes.retain(|size| !is_fixed && size.parse().is_ok_and(|size: u32| size >= least));
     }
     let mut controls = vec![control(
         "nodes",

@@ -198,7 +198,13 @@ fn side(
     let set: Vec<(String, String)> = network.chain(args.set.iter().cloned()).collect();
     let in_base = |preset: &str, imported: Option<&Imported>, nodes: &dyn Fn() -> u32| match base {
         Base::Scenario(scenario) => scenario.as_ref().clone(),
-        Base::Default => lookup::default_scenario(preset, nodes(), None, None),
+        Base::Default => match imported {
+            Some(imported) => {
+                let text = imported.scenario(nodes(), None, None);
+                lookup::named_after(Scenario::raw("default", &text), &label, preset)
+            }
+            None => lookup::default_scenario(preset, nodes(), None, None),
+        },
         Base::Idle(servers) => {
             let idle = lookup::idle_scenario(args.a(), (preset, imported), nodes(), [None; 2]);
             let lacks_servers = imported.is_none_or(|own: &Imported| own.servers.is_empty());

@@ -67,10 +67,14 @@ fn kind(files: &[File<'_>], index: usize) -> Option<(&'static str, &'static str)
         && let Some(root) = hcl::json_at(&mut SourceFiles::new(files), index, 0)
     {
         let first = root.children().next().filter(|_| text.starts_with('[')).unwrap_or(&root);
-        let matches = |keys: &str| keys.split(' ').all(|key| first.get(key).is_some());
+        // Case matters: Consul's /v1/agent/self has `Config` and `Member`.
+        let matches = |keys: &str| keys.split(' ').all(|key| first.pair(key).is_some());
         if let Some((_, what, help)) = RESPONSES.iter().find(|(keys, ..)| matches(keys)) {
             return Some((what, help));
         }
+    }
+    if ["version: 1", "cluster:"].iter().all(|key| text.lines().any(|line| line.starts_with(key))) {
+        return Some(("a Wavetank scenario", CONFIG_HINT));
     }
     let lines = text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
     let lines: Vec<&str> = lines.take(200).collect();
@@ -90,6 +94,8 @@ fn is_log_line(line: &str) -> bool {
     let shape: String =
         line.chars().take(10).map(|c| if c.is_ascii_digit() { '0' } else { c }).collect();
     matches!(&*shape, "0000-00-00" | "0000/00/00")
+        // The journal starts lines with the month.
+        || shape.ends_with(" 00 00:")
         || ["ts=", "time=", "level=", "{\"@level\"", "{\"level\""]
             .iter()
             .any(|start| line.starts_with(start))
@@ -99,8 +105,9 @@ fn is_log_line(line: &str) -> bool {
 fn is_sample(line: &str) -> bool {
     let rest = line.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
     let value = if rest.starts_with('{') { rest.rsplit('}').next() } else { Some(rest) };
-    let value = value.and_then(|value| value.strip_prefix(' ')?.split(' ').next());
-    rest.len() < line.len() && value.is_some_and(|value| value.parse::<f64>().is_ok())
+    let value = value.and_then(|value| value.strip_prefix(' '));
+    let are_numbers = |words: &str| words.split(' ').all(|word| word.parse::<f64>().is_ok());
+    rest.len() < line.len() && value.is_some_and(are_numbers)
 }
 
 /// Returns whether a line is a row of `consul members`, `serf members`, `nomad server members` or

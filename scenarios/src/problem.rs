@@ -50,7 +50,7 @@ pub struct SourceMap {
 
 impl SourceMap {
     /// Creates a source map for a scenario and its overrides.
-    pub(crate) fn new(all: Vec<(String, String)>) -> Self {
+    pub fn new(all: Vec<(String, String)>) -> Self {
         Self { all, ..Self::default() }
     }
 
@@ -218,7 +218,13 @@ impl Problem {
             .line_start(self.line as usize)
             .path(&self.source)
             .annotation(annotation);
-        let mut group: Group = level.primary_title(&self.message).element(snippet);
+        let title = level.primary_title(&self.message);
+        // A problem that quotes and marks nothing is about the whole file.
+        let mut group: Group = if self.quoted.is_empty() && label.is_none() && self.line == 1 {
+            title.element(annotate_snippets::Origin::path(&self.source))
+        } else {
+            title.element(snippet)
+        };
         if let Some(help) = &self.help {
             group = group.element(Level::HELP.message(help));
         }

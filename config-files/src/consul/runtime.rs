@@ -34,7 +34,8 @@ const CHECK: &str = "Interval Timeout TTL=ttl SuccessBeforePassing FailuresBefor
 
 /// Returns the key that identifies `tree` as a response, or as its `DebugConfig` alone.
 pub fn evidence(tree: &Node) -> Option<&'static str> {
-    let has_name = tree.get("Config").is_some_and(|config| config.get("NodeName").is_some());
+    // Nomad's response has `config` in lowercase, which `pair` does not match.
+    let has_name = tree.pair("Config").is_some_and(|config| config.value.get("NodeName").is_some());
     let key = ["DebugConfig", "GossipLANProbeInterval"].into_iter().find(|k| tree.get(k).is_some());
     key.or(has_name.then_some("Config.NodeName"))
 }

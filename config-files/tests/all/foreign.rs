@@ -17,6 +17,7 @@ fn no_product_accepts_a_file_that_is_not_a_configuration() {
         ("# TYPE up gauge\nup{job=\"a b\"} 1\nconsul_serf_queue 0", "a metrics scrape"),
         (log, "a log"),
         ("    2024/05/01 10:00:00 [INFO] serf: EventMemberJoin: a", "a log"),
+        ("May 01 10:00:00 a alertmanager[1]: use --cluster.peer", "a log"),
         ("agent.json\0\0\0", "binary"),
     ] {
         for product in Product::ALL.map(Some).into_iter().chain([None]) {

@@ -13,9 +13,19 @@ pub fn read(product: Product, text: &str) -> Imported {
     read_all(product, &[("file", text)])
 }
 
-/// Imports several texts, which must succeed.
+/// Imports several texts, which must succeed. A single empty text, such as an export of the
+/// defaults, stands for the smallest valid configuration.
 pub fn read_all(product: Product, texts: &[(&str, &str)]) -> Imported {
-    let files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
+    let mut files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
+    if let [file] = &mut files[..]
+        && file.text.trim().is_empty()
+    {
+        file.text = match product {
+            Product::Dskit => "memberlist: {}",
+            Product::Alertmanager => "alertmanager",
+            _ => "{}",
+        };
+    }
     match import(&files, Some(product), Pool::Lan) {
         Ok(imported) => imported,
         Err(problems) => panic!("{product}: {problems}"),

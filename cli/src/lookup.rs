@@ -32,7 +32,8 @@ pub fn expand_directories(arguments: &[String]) -> Vec<String> {
 }
 
 /// Returns the sorted paths of the `*.yaml` and `*.yml` files in a directory. Like a shell pattern,
-/// it skips hidden files and does not search subdirectories.
+/// it skips hidden files and does not search subdirectories. It also skips the configuration files
+/// that the scenarios name.
 fn yaml_files(directory: &Path) -> std::io::Result<Vec<String>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory)? {
@@ -43,6 +44,11 @@ fn yaml_files(directory: &Path) -> std::io::Result<Vec<String>> {
             files.push(path.display().to_string());
         }
     }
+    let scenarios = files.iter().filter(|file| Path::new(file).is_file());
+    let scenarios = scenarios.filter_map(|file| Scenario::open(file).ok());
+    let named: Vec<_> = scenarios.flat_map(|scenario| scenario.named_files().to_vec()).collect();
+    let is_named = |file: &String| fs::canonicalize(file).is_ok_and(|path| named.contains(&path));
+    files.retain(|file| !is_named(file) || fs::read_to_string(file).is_ok_and(|t| is_scenario(&t)));
     files.sort();
     Ok(files)
 }
@@ -88,6 +94,7 @@ pub fn scenario(argument: &str, screen: &Screen) -> Result<Scenario, Failure> {
                  rename the file to use the built-in scenario"
             ));
         }
+        product::refuse_archive(path)?;
         let scenario = Scenario::open(path)?;
         if product::holds_results(scenario.text()) {
             return Err(Failure::Usage(format!(

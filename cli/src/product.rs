@@ -1,15 +1,15 @@
 //! Options for reading product configuration files: `--config`, `--product` and `--pool`.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use clap::builder::TypedValueParser;
 use wavetank::{
     Scenario,
     applications::Config,
-    config_files::{File, IMPORT_HINT, Imported, NoteKind, Origin, Pool, Product, guess, import},
+    config_files::{
+        File, IMPORT_HINT, Imported, NoteKind, Origin, Pool, Product, files_in_directory, guess,
+        import,
+    },
     scenarios::{
         Layer,
         files::{MAX_FILE_BYTES, read_text, read_text_from},
@@ -239,6 +239,15 @@ pub fn guess_product(path: &Path) -> Option<Product> {
     Some(guess(&files).ok()?.product)
 }
 
+/// Rejects a file whose name marks it as an archive, such as the output of `consul debug`.
+pub fn refuse_archive(path: &Path) -> Result<(), Failure> {
+    let extension = path.extension().and_then(|extension| extension.to_str());
+    if path.is_file() && matches!(extension, Some("gz" | "tgz" | "tar")) {
+        return Err(Failure::Usage(format!("`{}` is an archive; {IMPORT_HINT}", path.display())));
+    }
+    Ok(())
+}
+
 /// Returns the name and text of a file, or of every configuration file in a directory, sorted by
 /// name.
 pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
@@ -251,27 +260,11 @@ pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
         return Ok(vec![("<stdin>".to_owned(), text)]);
     }
     if !path.is_dir() {
-        let extension = path.extension().and_then(|extension| extension.to_str());
-        if path.is_file() && matches!(extension, Some("gz" | "tgz" | "tar")) {
-            return Err(unreadable(path, &format!("the file is an archive; {IMPORT_HINT}")));
-        }
+        refuse_archive(path)?;
         let text = read_text(path, MAX_FILE_BYTES).map_err(|why| unreadable(path, &why))?;
         return Ok(vec![(path.display().to_string(), text)]);
     }
-    let entries = fs::read_dir(path).map_err(|error| unreadable(path, &error.to_string()))?;
-    let is_configuration = |p: &PathBuf| {
-        let extension = p.extension().and_then(|e| e.to_str());
-        let name = p.file_name().and_then(|name| name.to_str());
-        let flags = name == Some("flags");
-        // Skip reports, which can be too large to read. The scenario next to a report identifies
-        // the directory.
-        p.is_file()
-            && name != Some("report.json")
-            && (flags || matches!(extension, Some("hcl" | "json" | "yaml" | "yml")))
-    };
-    let mut paths: Vec<PathBuf> =
-        entries.filter_map(|e| Some(e.ok()?.path())).filter(is_configuration).collect();
-    paths.sort();
+    let paths = files_in_directory(path).map_err(|why| unreadable(path, &why))?;
     let mut texts = Vec::new();
     for path in &paths {
         texts.extend(load(path)?);
@@ -279,10 +272,7 @@ pub fn load(path: &Path) -> Result<Vec<(String, String)>, Failure> {
     // `tune` writes its results next to the configuration that it found.
     texts.retain(|(_, text)| !holds_results(text));
     if texts.is_empty() {
-        return Err(unreadable(
-            path,
-            "the directory has no .hcl, .json or .yaml configuration file and no `flags` file",
-        ));
+        return Err(unreadable(path, "the directory has only results and no configuration file"));
     }
     Ok(texts)
 }
@@ -293,8 +283,8 @@ fn print_notes(imported: &Imported, screen: &Screen) {
     let mut others = 0;
     for note in &imported.notes {
         match note.kind {
-            NoteKind::Unknown | NoteKind::UnreadSource => screen.warning(&note_line(note)),
-            NoteKind::Quirk | NoteKind::Guess => screen.note(&note_line(note)),
+            NoteKind::Unknown | NoteKind::UnreadSource => screen.warning(&note.to_string()),
+            NoteKind::Quirk | NoteKind::Guess => screen.note(&note.to_string()),
             NoteKind::Irrelevant | NoteKind::Secret | NoteKind::NotModelled => {
                 others += u32::from(!note.key.is_empty());
             }
@@ -310,7 +300,7 @@ fn print_notes(imported: &Imported, screen: &Screen) {
 /// to, and if they have services.
 pub fn note_unused_servers(imported: &Imported, scenario: &Scenario, screen: &Screen) {
     let is_set = imported.servers.iter().any(|s| matches!(s.origin, Origin::File { .. }));
-    if is_set && imported.server_changes(scenario.text()).is_empty() {
+    if is_set && scenario.server_changes(imported).is_empty() {
         screen.note(&format!(
             "server settings were ignored because the scenario has no `{}` section; run `wavetank \
              import` to create one",
@@ -338,7 +328,7 @@ pub fn cluster_size(imported: &Imported, nodes: Option<u32>, screen: &Screen) ->
 pub fn warn_of_unread(imported: &Imported, screen: &Screen) {
     for note in &imported.notes {
         if matches!(note.kind, NoteKind::Unknown | NoteKind::UnreadSource) {
-            screen.warning(&note_line(note));
+            screen.warning(&note.to_string());
         }
     }
 }
@@ -372,15 +362,5 @@ fn other_size_warning(imported: &Imported, path: &str) -> String {
 
 /// Formats a note on one line, prefixed with its file and line number.
 pub fn note_line(note: &wavetank::config_files::Note) -> String {
-    let place = match (note.file.as_str(), note.line) {
-        ("", _) => String::new(),
-        (file, 0) => format!("{file}: "),
-        (file, line) => format!("{file}:{line}: "),
-    };
-    // Possible secrets were replaced with `***`; the line number is enough to find them.
-    let key = match note.key.as_str() {
-        "" | "***" => String::new(),
-        key => format!("{key}: "),
-    };
-    format!("{place}{key}{}", note.text)
+    note.to_string()
 }

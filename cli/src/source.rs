@@ -137,6 +137,7 @@ impl Source {
             scenario = scenario.with_config(imported);
         }
         let scenario = self.config.with_group_configs(scenario, &changes, screen)?;
+        let imported = imported.or_else(|| scenario.named_config().cloned());
         Ok((with_thresholds(with_changes(scenario, &changes), &self.require), imported))
     }
 

@@ -42,6 +42,8 @@ mod variables;
 mod writers;
 mod yaml;
 
+use std::path::{Path, PathBuf};
+
 use wavetank_applications::Config;
 use wavetank_scenarios::{Problems, presets};
 
@@ -52,7 +54,7 @@ pub use model::{
     Exported, File, Imported, Inexpressible, Note, NoteKind, Origin, Pool, Product, Service,
     Setting,
 };
-pub use names::{pool_of_key, setting_path};
+pub use names::{pool_of_key, product_of_preset, setting_path};
 pub use remarks::Remarks;
 pub use servers::product_with_servers;
 
@@ -88,6 +90,33 @@ pub fn import(
         imported.form = files.first().map(|f| Form::of(f.text)).unwrap_or_default();
         imported
     })
+}
+
+/// Returns the configuration files in a directory, sorted by name.
+///
+/// # Errors
+///
+/// Fails if the directory is unreadable or has no such file. The message does not include the path.
+pub fn files_in_directory(directory: &Path) -> Result<Vec<PathBuf>, String> {
+    let is_configuration = |path: &PathBuf| {
+        let extension = path.extension().and_then(|extension| extension.to_str());
+        // Skip reports, which can be too large to read. The scenario next to a report identifies
+        // the directory.
+        path.is_file()
+            && !path.ends_with("report.json")
+            && (path.ends_with("flags")
+                || matches!(extension, Some("hcl" | "json" | "yaml" | "yml")))
+    };
+    let entries = std::fs::read_dir(directory).map_err(|error| error.to_string())?;
+    let mut paths: Vec<PathBuf> =
+        entries.filter_map(|entry| Some(entry.ok()?.path())).filter(is_configuration).collect();
+    paths.sort();
+    if paths.is_empty() {
+        let why =
+            "the directory has no .hcl, .json or .yaml configuration file and no `flags` file";
+        return Err(why.to_owned());
+    }
+    Ok(paths)
 }
 
 /// Returns an error if the input contains flags but the product supports only config files.

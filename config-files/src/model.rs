@@ -190,6 +190,23 @@ pub struct Note {
     pub text: String,
 }
 
+/// Formats the note on one line, prefixed with its file and line number.
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let place = match (self.file.as_str(), self.line) {
+            ("", _) => String::new(),
+            (file, 0) => format!("{file}: "),
+            (file, line) => format!("{file}:{line}: "),
+        };
+        // Possible secrets were replaced with `***`; the line number is enough to find them.
+        let key = match self.key.as_str() {
+            "" | "***" => String::new(),
+            key => format!("{key}: "),
+        };
+        write!(f, "{place}{key}{}", self.text)
+    }
+}
+
 /// The effective configuration of an imported product.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Imported {

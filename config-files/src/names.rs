@@ -2,7 +2,7 @@
 
 use wavetank_scenarios::{CONFIG_KEYS, full_path};
 
-use crate::{Pool, alertmanager, consul, dskit, servers};
+use crate::{Pool, Product, alertmanager, consul, dskit, servers};
 
 /// Like [`full_path`], but also accepts a product's key or flag. If Wavetank has a setting with the
 /// same name, that setting wins.
@@ -59,4 +59,18 @@ mod tests {
             assert_eq!(setting_path(unchanged), full_path(unchanged));
         }
     }
+}
+
+/// Returns a preset's product and pool, or `None` for memberlist's own profiles.
+pub fn product_of_preset(preset: &str) -> Option<(Product, Pool)> {
+    Some(match preset {
+        "consul-lan" | "consul-dev" => (Product::Consul, Pool::Lan),
+        "consul-wan" => (Product::Consul, Pool::Wan),
+        "serf-lan" | "serf-wan" | "serf-local" => (Product::Serf, Pool::Lan),
+        "nomad" => (Product::Nomad, Pool::Lan),
+        "dskit" | "mimir" | "loki" | "tempo" => (Product::Dskit, Pool::Lan),
+        "alertmanager" => (Product::Alertmanager, Pool::Lan),
+        "docker-networkdb" => (Product::Docker, Pool::Lan),
+        _ => return None,
+    })
 }

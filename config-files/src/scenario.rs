@@ -160,6 +160,43 @@ impl Imported {
         changes
     }
 
+    /// Returns the `--set` paths and values for the imported settings that a scenario's `cluster`
+    /// section does not set itself. Servers are added unless the section has groups or real agents.
+    pub fn changes_below(&self, cluster: &Node) -> Vec<(String, String)> {
+        let config = cluster.get("config").map_or(&[][..], Node::pairs);
+        let is_free = |name: &str| {
+            let rival = if name == "tags" { "meta_bytes" } else { name };
+            cluster.get(name).or_else(|| cluster.get(rival)).is_none()
+                && config.iter().all(|pair| canonical_key(&pair.key) != name)
+        };
+        let mut changes = vec![("cluster.preset".to_owned(), self.preset.to_owned())];
+        let settings = self.preset_overrides().filter(|setting| is_free(setting.name));
+        changes.extend(settings.map(|s| (format!("cluster.config.{}", s.name), s.value.clone())));
+        let keys = self.cluster.iter().filter(|(key, _)| is_free(key));
+        changes.extend(keys.map(|(key, value)| (format!("cluster.{key}"), scalar(key, value))));
+        let (section, has_groups) =
+            (cluster.get(self.product.name()), cluster.get("groups").is_some());
+        if section.is_none() && (has_groups || cluster.get("real_agents").is_some()) {
+            return changes;
+        }
+        for Setting { name, value, origin, .. } in &self.servers {
+            let key = match *name {
+                RETRY_JOIN => {
+                    changes
+                        .extend(is_free(name).then(|| (format!("cluster.{name}"), value.clone())));
+                    continue;
+                }
+                "servers" if has_groups && !matches!(origin, Origin::File { .. }) => continue,
+                "servers" if has_groups => "bootstrap_expect",
+                name => name,
+            };
+            if section.is_none_or(|section| section.get(key).is_none()) {
+                changes.push((format!("cluster.{}.{key}", self.product), value.clone()));
+            }
+        }
+        changes
+    }
+
     /// Returns the `--set` paths and values that apply the imported settings to one group in
     /// `scenario`. Every setting is included, because the other groups may use a different preset.
     pub fn group_changes(&self, group: &str, scenario: &str) -> Vec<(String, String)> {

@@ -39,16 +39,22 @@ pub fn read_text_from(reader: impl Read, max_bytes: u64) -> Result<String, Strin
 /// directory tree. Symbolic links that point outside it are rejected, so that an untrusted scenario
 /// cannot read other files.
 pub fn files_in(folder: &Path) -> impl Fn(&str) -> Result<String, String> + '_ {
-    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
     move |name| {
-        let file = path_inside(folder, name)?;
+        let file = path_inside(folder, Path::new(name))?;
+        if file.is_dir() {
+            return Err("not a regular file".to_owned());
+        }
         read_text(&file, MAX_TABLE_BYTES)
     }
 }
 
-/// Resolves `name` relative to a directory. Fails if the path is outside the directory or is not a
-/// regular file.
-fn path_inside(folder: &Path, name: &str) -> Result<PathBuf, String> {
+/// Resolves `name` relative to a directory.
+///
+/// # Errors
+///
+/// Fails if the path is outside the directory, or is neither a regular file nor a directory.
+pub fn path_inside(folder: &Path, name: &Path) -> Result<PathBuf, String> {
+    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
     let outside = || "path is outside the scenario's directory".to_owned();
     let root = folder.canonicalize().map_err(|error| error.to_string())?;
     let named = root.join(name);
@@ -65,7 +71,7 @@ fn path_inside(folder: &Path, name: &str) -> Result<PathBuf, String> {
         return Err(outside());
     }
     // A pipe or device could be endless or block forever.
-    if !fs::metadata(&file).is_ok_and(|it| it.is_file()) {
+    if !fs::metadata(&file).is_ok_and(|it| it.is_file() || it.is_dir()) {
         return Err("not a regular file".to_owned());
     }
     Ok(file)

@@ -65,6 +65,7 @@ pub mod explain;
 pub mod fuzz;
 pub mod heap;
 mod memory;
+mod named_config;
 pub mod operator;
 pub mod output_folder;
 mod recovery;

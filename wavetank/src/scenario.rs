@@ -26,6 +26,8 @@ use wavetank_sim_core::{
     watch::Watch,
 };
 
+use crate::named_config::{self, NamedConfig};
+
 /// An error from loading or running a scenario.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -52,6 +54,8 @@ pub struct Scenario {
     overrides: Overrides,
     /// The imported configurations, each with the indices of its entries in `overrides.set`.
     imports: Vec<(Range<usize>, Arc<Imported>)>,
+    /// The files in `cluster.config_files`. Their settings are the first overrides.
+    named: Option<Arc<NamedConfig>>,
 }
 
 impl Scenario {
@@ -65,7 +69,8 @@ impl Scenario {
         Self::open(path)?.checked()
     }
 
-    /// Reads a scenario file, deferring validation until [`Self::check`] or a run.
+    /// Reads a scenario file, deferring validation until [`Self::check`] or a run. Also reads the
+    /// files in `cluster.config_files`.
     ///
     /// # Errors
     ///
@@ -76,7 +81,13 @@ impl Scenario {
         let text = read_text(path, MAX_FILE_BYTES).map_err(|why| {
             Error::Usage(format!("cannot read {name}: {why}; expected a YAML scenario file"))
         })?;
-        Ok(Self { folder: path.parent().map(Path::to_owned), ..Self::raw(&name, &text) })
+        let folder = path.parent().map(Path::to_owned);
+        let named = folder.as_ref().and_then(|folder| named_config::read(&name, &text, folder));
+        let mut scenario = Self { folder, ..Self::raw(&name, &text) };
+        if let Some(NamedConfig { imported: Some(imported), changes, .. }) = &named {
+            scenario = scenario.with_import(imported, changes.clone());
+        }
+        Ok(Self { named: named.map(Arc::new), ..scenario })
     }
 
     /// Parses and validates a scenario from YAML text, which cannot reference other files.
@@ -114,6 +125,7 @@ impl Scenario {
             folder: None,
             overrides: Overrides::default(),
             imports: Vec::new(),
+            named: None,
         }
     }
 
@@ -151,11 +163,43 @@ impl Scenario {
     /// Replaces the cluster's preset and `config` with an imported product configuration.
     ///
     /// Simulation-only settings such as `processors` are kept, and later calls to [`Self::set`]
-    /// take precedence. Server settings apply only if the scenario's text has servers.
+    /// take precedence. Server settings apply only if the scenario has servers.
     #[must_use]
     pub fn with_config(self, imported: &Imported) -> Self {
-        let changes = imported.changes(&self.text);
+        let mut changes = imported.changes(&self.text);
+        if imported.server_changes(&self.text).is_empty() {
+            changes.extend(self.server_changes(imported));
+        }
         self.with_import(imported, changes)
+    }
+
+    /// Returns the server settings that [`Self::with_config`] would apply.
+    pub fn server_changes(&self, imported: &Imported) -> Vec<(String, String)> {
+        // The servers may come from `cluster.config_files`.
+        let resolved = self.named.as_ref().map(|_| self.file());
+        imported.server_changes(resolved.as_ref().unwrap_or(&self.text))
+    }
+
+    /// Returns the configuration that was imported from `cluster.config_files`.
+    pub fn named_config(&self) -> Option<&Imported> {
+        self.named.as_ref()?.imported.as_ref()
+    }
+
+    /// Returns the canonical paths of the files in `cluster.config_files`.
+    pub fn named_files(&self) -> &[PathBuf] {
+        self.named.as_ref().map_or(&[], |named| &named.paths)
+    }
+
+    /// Removes the servers if only `cluster.config_files` defines them.
+    #[must_use]
+    pub fn without_imported_servers(mut self) -> Self {
+        let changes = self.named.as_ref().map_or(&[][..], |named| &named.changes);
+        let sections = changes.iter().filter_map(|(path, _)| match path.as_str() {
+            "cluster.retry_join" => Some(path.as_str()),
+            _ => path.strip_suffix(".servers"),
+        });
+        self.overrides.set.extend(sections.map(|path| (path.to_owned(), "null".to_owned())));
+        self
     }
 
     /// Applies an imported product configuration to one group, leaving the other groups unchanged.
@@ -256,6 +300,10 @@ impl Scenario {
     ///
     /// Returns all problems in the text and the overrides.
     pub fn check(&self) -> Result<wavetank_scenarios::CheckedScenario, Problems> {
+        let of_files = self.named.as_ref().map_or(Vec::new(), |named| named.problems.clone());
+        if self.named.is_some() && self.named_config().is_none() {
+            return Err(Problems(of_files));
+        }
         let mut result = self.lower(&self.overrides);
         let problems = match &mut result {
             Ok(checked) => &mut checked.warnings,
@@ -266,6 +314,7 @@ impl Scenario {
                 *problem = located;
             }
         }
+        problems.0.extend(of_files);
         result
     }
 

@@ -111,7 +111,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     };
     let config = &plan.cluster.configs[usize::from(group.config)];
     let of_file = imported.as_ref().map(|file| (file.product, file.pool));
-    let default_target = of_file.or_else(|| product_of_preset(checked.preset.name));
+    let default_target = of_file.or_else(|| config_files::product_of_preset(checked.preset.name));
     let Some(product) = args.product.or(default_target.map(|(product, _)| product)) else {
         return Err(Failure::Usage(
             "cannot infer the target product; specify one, such as `--product consul`".to_owned(),
@@ -237,20 +237,6 @@ fn setting_path(key: &str, group: Option<&str>) -> String {
         (false, None) => format!("cluster.config.{key}"),
         (false, Some(group)) => format!("cluster.groups.{group}.config.{key}"),
     }
-}
-
-/// Returns a preset's product and pool, or `None` for memberlist's own profiles.
-pub fn product_of_preset(preset: &str) -> Option<(Product, Pool)> {
-    Some(match preset {
-        "consul-lan" | "consul-dev" => (Product::Consul, Pool::Lan),
-        "consul-wan" => (Product::Consul, Pool::Wan),
-        "serf-lan" | "serf-wan" | "serf-local" => (Product::Serf, Pool::Lan),
-        "nomad" => (Product::Nomad, Pool::Lan),
-        "dskit" | "mimir" | "loki" | "tempo" => (Product::Dskit, Pool::Lan),
-        "alertmanager" => (Product::Alertmanager, Pool::Lan),
-        "docker-networkdb" => (Product::Docker, Pool::Lan),
-        _ => return None,
-    })
 }
 
 /// Returns the error message for settings that the product does not expose.

@@ -236,7 +236,8 @@ fn scenario(args: &Args, keys: usize, screen: &Screen) -> Result<Scenario, Failu
     let idle = |preset: &str, nodes, _: Option<&_>| {
         Scenario::raw("default", &idle_text(preset, nodes, loss, latency))
     };
-    let (mut scenario, _) = source.scenario_or(args.scenario.as_deref(), idle, screen)?;
+    let (scenario, _) = source.scenario_or(args.scenario.as_deref(), idle, screen)?;
+    let mut scenario = scenario.without_imported_servers();
     let plan = scenario.check()?.plan;
     check_supported(&plan).map_err(failure)?;
     if plan.cluster.real_slots().is_empty() {

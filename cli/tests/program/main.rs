@@ -8,6 +8,7 @@ mod estimates;
 mod folder;
 #[cfg(unix)]
 mod fuzz;
+mod given;
 mod hostile;
 mod imports;
 #[cfg(unix)]

@@ -60,6 +60,7 @@ pub(crate) const CLUSTER: Keys = &[
         "groups": ValueType::Maps(GROUP), "Groups of nodes with their own settings, labels and names.";
         "preset" default "memberlist-lan": ValueType::Definition("preset"), "Default settings and metadata size for a product.";
         "config": ValueType::Definition("config"), "Settings that override the preset.";
+        "config_files" otherwise "none": ValueType::Definition("names"), "The product's configuration files or directories, inside the scenario's directory. Later files override earlier ones, and the scenario's own keys override the files.";
         "start": ValueType::Word(&["converged", "empty", "joining"]), "Initial cluster state.";
         "started": ValueType::Word(&["apart", "together"]), "With `start: converged`: nodes that were started `together` run their push/pull syncs at similar times.";
         "join": ValueType::Map(&[JOIN]), "With `start: joining`: how nodes join.";
@@ -109,6 +110,11 @@ pub(super) fn misplaced_setting_help(key: &str) -> Option<String> {
 }
 
 fn cluster(fields: &mut Fields<'_>) -> Option<Cluster> {
+    // Opening a scenario file replaces this key with the settings in the files.
+    if fields.has("config_files") {
+        let label = "run the scenario from a file that has this key, or use `--config`";
+        return fields.at_key("config_files").reject("files are not available here", label);
+    }
     let preset = fields.word_of("preset", presets::names());
     fields.whole.cx.preset.set(preset);
     let preset = preset.unwrap_or(&PRESETS[0]);

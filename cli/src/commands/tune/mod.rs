@@ -314,8 +314,8 @@ fn target<'a>(
     if let Some(Imported { product, pool, form, defaults, .. }) = imported {
         return Target { product: *product, pool: *pool, form: *form, defaults: Some(defaults) };
     }
-    let (product, pool) =
-        export::product_of_preset(checked.preset.name).unwrap_or((Product::Memberlist, Pool::Lan));
+    let (product, pool) = wavetank::config_files::product_of_preset(checked.preset.name)
+        .unwrap_or((Product::Memberlist, Pool::Lan));
     let product_choice = &args.source.config.product_choice;
     Target {
         product: product_choice.product.unwrap_or(product),

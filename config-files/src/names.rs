@@ -32,6 +32,20 @@ pub fn pool_of_key(key: &str) -> Option<Pool> {
     }
 }
 
+/// Returns a preset's product and pool, or `None` for memberlist's own profiles.
+pub fn product_of_preset(preset: &str) -> Option<(Product, Pool)> {
+    Some(match preset {
+        "consul-lan" | "consul-dev" => (Product::Consul, Pool::Lan),
+        "consul-wan" => (Product::Consul, Pool::Wan),
+        "serf-lan" | "serf-wan" | "serf-local" => (Product::Serf, Pool::Lan),
+        "nomad" => (Product::Nomad, Pool::Lan),
+        "dskit" | "mimir" | "loki" | "tempo" => (Product::Dskit, Pool::Lan),
+        "alertmanager" => (Product::Alertmanager, Pool::Lan),
+        "docker-networkdb" => (Product::Docker, Pool::Lan),
+        _ => return None,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -59,18 +73,4 @@ mod tests {
             assert_eq!(setting_path(unchanged), full_path(unchanged));
         }
     }
-}
-
-/// Returns a preset's product and pool, or `None` for memberlist's own profiles.
-pub fn product_of_preset(preset: &str) -> Option<(Product, Pool)> {
-    Some(match preset {
-        "consul-lan" | "consul-dev" => (Product::Consul, Pool::Lan),
-        "consul-wan" => (Product::Consul, Pool::Wan),
-        "serf-lan" | "serf-wan" | "serf-local" => (Product::Serf, Pool::Lan),
-        "nomad" => (Product::Nomad, Pool::Lan),
-        "dskit" | "mimir" | "loki" | "tempo" => (Product::Dskit, Pool::Lan),
-        "alertmanager" => (Product::Alertmanager, Pool::Lan),
-        "docker-networkdb" => (Product::Docker, Pool::Lan),
-        _ => return None,
-    })
 }

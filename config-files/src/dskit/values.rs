@@ -186,7 +186,7 @@ impl<'v> Values<'v> {
         let migration = |key| self.get(&format!("ingester.zoneAwareReplication.migration.{key}"));
         let is_on = |node: &&Node| node.text() == Some("true");
         if let Some(enabled) = migration("enabled").filter(is_on)
-            && migration("writePath").filter(is_on).is_none()
+            && migration("writePath").is_none_or(|path| !is_on(&path))
         {
             let key = "ingester.zoneAwareReplication.migration";
             let text = "writes ignore zones until `writePath` is true";

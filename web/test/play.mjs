@@ -61,9 +61,12 @@ export default async function play(open) {
   check("both panels have a curve for each setting", (await count("#curves .previous[points]")) === 4 && (await count("#curves .current[points]")) === 4);
   const row = (label) => page.evaluate(`[...document.querySelectorAll("#scorecard tr")].find((row) => row.cells[0].textContent === "${label}")?.innerText`);
   const [, , is] = (await row("Dissemination (tail)")).split("\t");
-  const lines = wavetank("compare", "shown.yaml", "--with", "retransmit_mult=4").split("\n");
+  const lines = wavetank("compare", "shown.yaml", "--with", "retransmit_mult=4", "--full").split("\n");
   const rows = await page.evaluate(`[...document.querySelectorAll("#scorecard tbody tr")].map((row) => [...row.cells].map((cell) => cell.firstChild.data))`);
-  const differing = rows.filter((cells) => !lines.some((line) => cells.every((cell) => line.includes(` ${cell} `))));
+  const printed = (cells) => lines.some((line) => cells.every((cell) => line.includes(` ${cell} `)));
+  // The summary omits this row when it repeats "Dissemination", but `--full` lists it by key.
+  const keys = { "Dissemination (99%)": "dissemination.t99:med" };
+  const differing = rows.filter(([label, ...values]) => !printed([keys[label] ?? label, ...values]));
   check("the scorecard has the binary's values", rows.length > 4 && !differing.length, differing.join("; "));
 
   // Type values that the sliders do not offer.

@@ -21,7 +21,7 @@ help:
 
 demo: ## Build a quick binary, run a scenario and write a report
 	@echo 'Building wavetank (1 to 2 minutes the first time)...'
-	@$(CARGO) build --profile demo -p wavetank-cli
+	@$(CARGO) build --profile demo --no-default-features -p wavetank-cli
 	@echo 'Simulating a crash and a metadata update in a 64-node cluster:'
 	@$(TARGET)/demo/wavetank run first-crash --out $(RUNS)/demo
 

@@ -113,6 +113,11 @@ impl Imported {
         out
     }
 
+    /// Returns the other keys of `cluster`, with their values as YAML.
+    pub fn cluster_keys(&self) -> impl Iterator<Item = (&str, String)> {
+        self.cluster.iter().map(|(key, value)| (key.as_str(), scalar(key, value)))
+    }
+
     /// Returns the number of servers, or `None` if the files describe none.
     pub fn server_count(&self) -> Option<u32> {
         self.servers.iter().find(|setting| setting.name == "servers")?.value.parse().ok()

@@ -1,4 +1,7 @@
-//! `wavetank import`: shows a product's effective gossip settings and converts them to a scenario.
+//! `wavetank import`: converts a running cluster or a product's configuration to a scenario.
+
+#[cfg(feature = "clusters")]
+mod cluster;
 
 use std::{fmt::Write, path::PathBuf};
 
@@ -16,14 +19,21 @@ use crate::{
     screen::{Screen, pretty_json},
 };
 
-/// Convert a product's configuration to a scenario
+/// Create a scenario from a running cluster or its configuration
 #[derive(clap::Args, Debug)]
-#[command(after_help = "\
-Shows the effective gossip settings and the source of each value. Secret values
-are never imported. To simulate a configuration without creating a scenario
-file, use `wavetank run --config FILE`.
+#[command(after_long_help = "\
+Inputs are recognized by their content and can be mixed. Only GET requests are
+made, and secrets are never written or shown. Without an input, the address is
+CONSUL_HTTP_ADDR. The Consul CLI's variables for tokens and TLS apply.
 
-Supported formats:
+Running clusters:
+  Consul              agent address, `consul debug` archive, API or CLI output
+  Nomad, Serf         member lists
+  Alertmanager        /api/v2/status
+  Mimir, Loki, Tempo  /memberlist and ring pages as JSON
+  All but Serf        --prometheus, or saved scrapes
+
+Configuration files:
   Consul              HCL, JSON, flags
   Nomad               HCL, JSON
   Serf, memberlist    JSON
@@ -32,13 +42,27 @@ Supported formats:
   Docker              daemon.json, flags
 
 Examples:
+  wavetank import http://127.0.0.1:8500 --prometheus http://prom:9090 -o p.yaml
+  wavetank import consul-debug.tar.gz -o prod.yaml
+  consul members | wavetank import - consul.hcl -o prod.yaml
   wavetank import /etc/consul.d --pool wan
-  wavetank import consul.hcl --nodes 3000 -o my.yaml
   wavetank import --flags '--cluster.probe-interval=2s' --product alertmanager")]
 pub struct Args {
-    /// Configuration files or directories, or `-` for stdin (later files take precedence)
-    #[arg(value_name = "FILE", required_unless_present = "flags")]
+    /// Addresses, exports, configuration files, directories, or `-` for stdin
+    #[arg(value_name = "INPUT")]
     files: Vec<PathBuf>,
+    /// Estimate packet loss and churn from this Prometheus
+    #[arg(long, value_name = "URL")]
+    prometheus: Option<String>,
+    /// Labels that select the cluster in Prometheus, such as 'job="consul"'
+    #[arg(long, value_name = "LABELS", requires = "prometheus")]
+    selector: Option<String>,
+    /// How far to look back in Prometheus
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = crate::args::time)]
+    window: u64,
+    /// Node metadata key that holds the zone [default: any that ends in `zone`]
+    #[arg(long, value_name = "KEY")]
+    zone_key: Option<String>,
     #[command(flatten)]
     product_choice: ProductChoice,
     /// The product's command-line flags, which take precedence over the files
@@ -74,7 +98,25 @@ enum Format {
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
-    let mut imported = product::read(&args.files, args.flags.as_deref(), &args.product_choice)?;
+    #[cfg(feature = "clusters")]
+    let texts = match cluster::survey(args)? {
+        survey if survey.has_exports() => return cluster::perform(survey, args, screen),
+        survey => survey.configs,
+    };
+    #[cfg(not(feature = "clusters"))]
+    let texts = {
+        let is_address = |file: &PathBuf| file.to_string_lossy().contains("://");
+        if args.prometheus.is_some() || args.files.iter().any(is_address) {
+            let why = "this build cannot import running clusters; use `make build`";
+            return Err(Failure::Usage(why.to_owned()));
+        }
+        args.files.iter().map(|path| product::load(path)).collect::<Result<Vec<_>, _>>()?.concat()
+    };
+    if texts.is_empty() && args.flags.is_none() {
+        let why = "nothing to import; give an address or a file, or set CONSUL_HTTP_ADDR";
+        return Err(Failure::Usage(why.to_owned()));
+    }
+    let mut imported = product::import_texts(texts, args.flags.as_deref(), &args.product_choice)?;
     let nodes = args.nodes.unwrap_or(imported.nodes.max(imported.server_count().unwrap_or(0)));
     let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
     // Report an invalid scenario now rather than when the file is run.

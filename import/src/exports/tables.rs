@@ -1,0 +1,116 @@
+//! Reads the output of the Consul, Nomad and Serf command lines.
+
+use std::collections::BTreeMap;
+
+use wavetank::config_files::Product;
+
+use super::{EXPORT_AGAIN, Row, add_members, add_statistics};
+use crate::{Survey, inventory::Topic};
+
+const STATUSES: [&str; 5] = ["alive", "leaving", "left", "failed", "none"];
+
+/// Records the facts in a command's output. Returns `false` if the text is not such output.
+pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String> {
+    // Pasted output often includes the command.
+    let lines = text.lines().zip(1..).map(|(line, number)| (number, line.trim()));
+    let mut lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with("$ "));
+    let Some((_, first)) = lines.clone().next() else { return Ok(false) };
+    let first = first.replace("Raft Version", "Raft").replace("Node Pool", "Pool");
+    let head: Vec<&str> = first.split_whitespace().collect();
+    if let [_, address, status, ..] = head[..]
+        && address.contains(':')
+        && STATUSES.contains(&status)
+    {
+        let rows = table(lines, &["Name", "Address", "Status", "Tags"], "Status")?;
+        add_members(survey, name, rows.iter().map(|row| tagged(row, "Name")).collect())?;
+        return Ok(true);
+    }
+    lines.next();
+    match head[..] {
+        ["Node", "Address", "Status", "Tags"] => {
+            let rows = table(lines, &head, "Tags")?;
+            add_members(survey, name, rows.iter().map(|row| tagged(row, "Node")).collect())?;
+        }
+        ["Node", "Address", "Status", "Type", "Build", "Protocol", "DC", ..] => {
+            // Members that are not Consul agents have the type `unknown` and no other columns.
+            let rows = table(lines.filter(|(_, line)| !line.ends_with(" unknown")), &head, "DC")?;
+            let rows = rows.iter().map(|row| {
+                let (is_server, release) = (row["Type"] == "server", Some(row["Build"]));
+                let (name, status, datacenter) = (row["Node"], row["Status"], row["DC"]);
+                (Product::Consul, Row { name, status, datacenter, is_server, release })
+            });
+            add_members(survey, name, rows.collect())?;
+        }
+        ["Name", "Address", "Port", "Status", ..]
+            if head.contains(&"Build") && head.ends_with(&["Region"]) =>
+        {
+            let rows = table(lines, &head, "Region")?;
+            let rows = rows.iter().map(|row| {
+                let (name, status, datacenter) = (row["Name"], row["Status"], row["Region"]);
+                let release = Some(row["Build"]);
+                (Product::Nomad, Row { name, status, datacenter, is_server: true, release })
+            });
+            add_members(survey, name, rows.collect())?;
+        }
+        ["ID", .., "Eligibility", "Status"] => {
+            let rows = table(lines, &head, "Status")?;
+            let rows = rows.iter().map(|row| nomad_client(row["ID"], row["Status"], None));
+            add_members(survey, name, rows.collect())?;
+        }
+        ["Node", "ID", "Address", "State", "Voter", ..] => {
+            let rows = table(lines, &head, "Voter")?;
+            survey.inventory.peers.extend(rows.iter().map(|row| row["Node"].to_owned()));
+            survey.inventory.cite(Topic::Members, name);
+        }
+        ["agent:"] if text.contains("member_time = ") => {
+            let product = if text.contains("serf_lan:") { Product::Consul } else { Product::Serf };
+            survey.inventory.identify(product, name)?;
+            let (mut section, mut values) = ("", BTreeMap::new());
+            for (_, line) in lines {
+                match line.split_once(" = ") {
+                    Some((key, value)) => _ = values.insert((section, key), value),
+                    None => section = line.strip_suffix(':').unwrap_or(section),
+                }
+            }
+            add_statistics(survey, name, |section, key| {
+                values.iter().find(|(place, _)| **place == (section, key)).map(|(_, value)| *value)
+            });
+        }
+        _ => return Ok(false),
+    }
+    Ok(true)
+}
+
+/// Returns the row of a Nomad client. Lists of clients do not name their region.
+pub fn nomad_client<'a>(id: &'a str, status: &str, release: Option<&'a str>) -> (Product, Row<'a>) {
+    let status = if status == "ready" { "alive" } else { "failed" };
+    (Product::Nomad, Row { name: id, status, release, ..Row::default() })
+}
+
+type Cells<'a> = BTreeMap<&'a str, &'a str>;
+
+/// Splits numbered lines into cells. Every line must reach the column `last`.
+fn table<'a>(
+    lines: impl Iterator<Item = (u32, &'a str)>,
+    head: &[&'a str],
+    last: &str,
+) -> Result<Vec<Cells<'a>>, String> {
+    let row = |(number, line): (u32, &'a str)| {
+        let cells: Cells<'_> = head.iter().copied().zip(line.split_whitespace()).collect();
+        let is_member = head.contains(&"Status") && !head.contains(&"Eligibility");
+        if cells.contains_key(last) && (!is_member || STATUSES.contains(&cells["Status"])) {
+            Ok(cells)
+        } else {
+            Err(format!("line {number} is not a complete row of the table; {EXPORT_AGAIN}"))
+        }
+    };
+    lines.map(row).collect()
+}
+
+/// Converts a row whose column `Tags` has the form `dc=east,role=node`.
+fn tagged<'a>(row: &Cells<'a>, name: &str) -> (Product, Row<'a>) {
+    let tags = row.get("Tags").copied().unwrap_or_default();
+    Row::of_tags(row[name], row["Status"], |key| {
+        tags.split(',').find_map(|tag| tag.strip_prefix(key)?.strip_prefix('='))
+    })
+}

@@ -1,0 +1,220 @@
+//! Combines the facts about nodes into groups, and the coordinates into latencies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wavetank::{config_files::Product, protocol::Nanos, reports::units::plural};
+
+use crate::inventory::{Coordinate, Inventory, NodeId, Topic, most_common};
+
+/// The number of services that a scenario gets. Each adds DNS queries to every run.
+pub const MAX_SERVICES: usize = 3;
+/// The number of coordinates per zone that a latency is computed from.
+const MAX_COORDINATES: usize = 100;
+
+/// What the nodes of a group have in common.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Kind {
+    pub datacenter: String,
+    pub is_client: bool,
+    /// The imported services that run on the nodes.
+    pub services: Vec<String>,
+    pub zone: Option<String>,
+}
+
+/// The nodes of a cluster.
+#[derive(Debug)]
+pub struct Topology {
+    /// The datacenter that the inputs come from.
+    pub local: String,
+    /// The number of nodes of each kind.
+    pub groups: BTreeMap<Kind, u32>,
+    /// The inputs that state the numbers.
+    pub sources: Vec<String>,
+    /// The number of services with a known instance, including those that are not imported.
+    pub services: usize,
+}
+
+impl Topology {
+    /// Counts the nodes that the inputs list, and adds those that they only count.
+    pub fn new(inventory: &Inventory, product: Product, warnings: &mut Vec<String>) -> Self {
+        let ids = || inventory.members.keys().chain(&inventory.catalog).map(|id| id.0.clone());
+        let listed = inventory.listed.iter().find(|name| !name.is_empty()).cloned();
+        let local = inventory.datacenter.clone().or(listed);
+        let local = local.or_else(|| most_common(ids().filter(|name| !name.is_empty())));
+        let local = local.unwrap_or_default();
+        let nodes = nodes(inventory, product, &local, warnings);
+
+        let mut services = Vec::from_iter(inventory.services.iter().filter(|(name, service)| {
+            !service.nodes.is_empty() && *name != "consul" && !name.ends_with("-sidecar-proxy")
+        }));
+        services.sort_by_key(|(_, service)| std::cmp::Reverse(service.nodes.len()));
+        let mut groups = BTreeMap::new();
+        for (id, is_server) in nodes {
+            let own = services.iter().take(MAX_SERVICES);
+            let own = own.filter(|(_, service)| id.0 == local && service.nodes.contains(&id.1));
+            let kind = Kind {
+                services: own.map(|(name, _)| (*name).clone()).collect(),
+                zone: inventory.zones.get(&id).cloned(),
+                is_client: !is_server,
+                datacenter: if id.0.is_empty() { local.clone() } else { id.0 },
+            };
+            *groups.entry(kind).or_default() += 1;
+        }
+        let sources = Vec::from_iter(inventory.sources.get(&Topic::Members).cloned());
+        let mut topology = Self { local, groups, sources, services: services.len() };
+        if let Some((servers, source)) = &inventory.servers {
+            topology.fill(*servers, false, source);
+        }
+        if let Some((size, source)) = &inventory.size {
+            let added = topology.fill(*size, true, source);
+            if added > 0 && inventory.listed.contains(&topology.local) && product != Product::Nomad
+            {
+                warnings.push(format!(
+                    "The member list lacks {added} of the {size} nodes that {source} counts, \
+                     probably because of ACLs. Their zones and services are unknown."
+                ));
+            }
+        }
+        topology
+    }
+
+    /// Returns the number of nodes that match.
+    pub fn count(&self, matches: impl Fn(&Kind) -> bool) -> u32 {
+        self.groups.iter().filter(|(kind, _)| matches(kind)).map(|(_, nodes)| nodes).sum()
+    }
+
+    /// Adds unnamed nodes until the local datacenter has `wanted` servers, or else `wanted` nodes.
+    /// Returns their number.
+    pub fn fill(&mut self, wanted: u32, is_client: bool, source: &str) -> u32 {
+        let known =
+            self.count(|kind| kind.datacenter == self.local && (is_client || !kind.is_client));
+        let missing = wanted.saturating_sub(known);
+        if missing > 0 {
+            let kind = Kind { datacenter: self.local.clone(), is_client, ..Kind::default() };
+            *self.groups.entry(kind).or_default() += missing;
+            let is_new = !self.sources.iter().any(|known| known == source);
+            self.sources.extend(is_new.then(|| source.to_owned()));
+        }
+        missing
+    }
+
+    /// Scales the groups of local clients so that the datacenter has `nodes` nodes.
+    pub fn resize(&mut self, nodes: u32) {
+        let local = self.local.clone();
+        let is_scaled = |kind: &Kind| kind.datacenter == local && kind.is_client;
+        let wanted = nodes.saturating_sub(self.count(|k| k.datacenter == local && !k.is_client));
+        let (mut old, mut new) = (u64::from(self.count(is_scaled)), u64::from(wanted));
+        for (_, size) in self.groups.iter_mut().filter(|(kind, _)| is_scaled(kind)) {
+            let share = (u64::from(*size) * new).div_ceil(old);
+            (old, new, *size) = (old - u64::from(*size), new - share, share as u32);
+        }
+        self.groups.retain(|_, size| *size > 0);
+        self.fill(nodes, true, "--nodes");
+    }
+
+    /// Returns the one-way latency within a zone and between each pair of zones.
+    pub fn latencies(&self, inventory: &Inventory) -> (Option<Nanos>, Vec<([String; 2], Nanos)>) {
+        let mut zones: BTreeMap<Option<&String>, Vec<Coordinate>> = BTreeMap::new();
+        for (node, coordinate) in &inventory.coordinates {
+            let zone = inventory.zones.get(&(self.local.clone(), node.clone()));
+            zones.entry(zone).or_default().push(coordinate.clone());
+        }
+        let within = zones.values().flat_map(|all| round_trips(all, all));
+        let is_used = |zone: &String| self.groups.keys().any(|k| k.zone.as_ref() == Some(zone));
+        let named =
+            zones.iter().filter_map(|(zone, all)| Some((zone.filter(|z| is_used(z))?, all)));
+        (one_way(within.collect()), between(&named.collect::<Vec<_>>()))
+    }
+
+    /// Returns the one-way latency between each pair of datacenters.
+    pub fn wan_latencies(&self, inventory: &Inventory) -> Vec<([String; 2], Nanos)> {
+        let is_used = |name: &String| self.groups.keys().any(|kind| kind.datacenter == *name);
+        between(&Vec::from_iter(inventory.wan_coordinates.iter().filter(|(name, _)| is_used(name))))
+    }
+}
+
+/// Returns the nodes that the inputs name, and whether each is a server.
+fn nodes(
+    inventory: &Inventory,
+    product: Product,
+    local: &str,
+    warnings: &mut Vec<String>,
+) -> BTreeMap<NodeId, bool> {
+    let (mut nodes, mut failed) = (BTreeMap::new(), [0, 0]);
+    let mut regions = BTreeSet::new();
+    for (id, member) in &inventory.members {
+        let is_local = id.0 == local || id.0.is_empty();
+        if product == Product::Nomad && !is_local {
+            regions.insert(id.0.as_str());
+            continue;
+        }
+        // A failed server still counts toward the quorum until it is removed from Raft.
+        let is_peer = !is_local || inventory.peers.is_empty() || inventory.peers.contains(&id.1);
+        let is_kept = member.is_server && (is_peer || product == Product::Nomad);
+        if member.has_failed {
+            failed[usize::from(is_kept)] += 1;
+        }
+        nodes.extend((is_kept || !member.has_failed).then(|| (id.clone(), member.is_server)));
+    }
+    let is_new = |id: &NodeId| !inventory.members.contains_key(id);
+    if product == Product::Consul {
+        let peers = inventory.peers.iter().map(|name| (local.to_owned(), name.clone()));
+        nodes.extend(peers.filter(is_new).map(|id| (id, true)));
+    }
+    for id in inventory.catalog.iter().filter(|id| is_new(id) && !inventory.listed.contains(&id.0))
+    {
+        if id.0 != local || !inventory.down.contains(&id.1) {
+            nodes.entry(id.clone()).or_insert(false);
+        }
+    }
+    if failed[0] > 0 {
+        warnings.push(format!("The scenario leaves out {}.", plural(failed[0], "failed node")));
+    }
+    if failed[1] > 0 {
+        let servers = plural(
+            failed[1],
+            if product == Product::Dskit { "unhealthy instance" } else { "failed server" },
+        );
+        warnings
+            .push(format!("The cluster has {servers}. In the scenario, all nodes are running."));
+    }
+    if !regions.is_empty() {
+        let regions = plural(regions.len(), "other region");
+        warnings
+            .push(format!("The scenario has only the region {local}, and leaves out {regions}."));
+    }
+    let is_known = |name: &&String| {
+        *name == local
+            || inventory.listed.contains(*name)
+            || inventory.catalog.iter().any(|id| id.0 == **name)
+    };
+    let datacenters: BTreeSet<&String> = nodes.keys().map(|id| &id.0).collect();
+    for name in datacenters.into_iter().filter(|name| !is_known(name) && !name.is_empty()) {
+        warnings.push(format!("The clients in {name} are unknown. Add its `consul members`."));
+    }
+    nodes
+}
+
+/// Returns the round-trip times between two sets of nodes, in seconds.
+fn round_trips(from: &[Coordinate], to: &[Coordinate]) -> Vec<f64> {
+    let [from, to] =
+        [from, to].map(|all| all.iter().step_by(all.len().div_ceil(MAX_COORDINATES).max(1)));
+    let pairs = from.flat_map(|a| to.clone().map(move |b| (a, b)));
+    pairs.filter(|(a, b)| !std::ptr::eq(*a, *b)).map(|(a, b)| a.rtt(b)).collect()
+}
+
+/// Returns half of the median round-trip time, with two significant digits.
+fn one_way(mut round_trips: Vec<f64>) -> Option<Nanos> {
+    round_trips.sort_by(f64::total_cmp);
+    let micros = (round_trips.get(round_trips.len() / 2)? * 5e5).clamp(10.0, 1e7) as u64;
+    let step = 10_u64.pow(micros.ilog10() - 1);
+    Some((micros + step / 2) / step * step * 1000)
+}
+
+fn between(places: &[(&String, &Vec<Coordinate>)]) -> Vec<([String; 2], Nanos)> {
+    let pairs =
+        places.iter().enumerate().flat_map(|(i, a)| places[i + 1..].iter().map(move |b| (a, b)));
+    pairs
+        .filter_map(|(a, b)| Some(([a.0.clone(), b.0.clone()], one_way(round_trips(a.1, b.1))?)))
+        .collect()
+}

@@ -11,7 +11,7 @@ QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo build test check bless fmt lint clean documents site engine web-test screenshot fuzz \
 	fuzz-peers exactness recount verdicts summaries calibration tuning remedies raft slurm-demo fidelity real-memberlist real-serf \
-	real-alertmanager real-consul interop bench scale dist alone
+	real-alertmanager real-consul real-import interop bench scale dist alone
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "%s%s:\n", n++ ? "\n" : "", substr($$0, 5) } \
@@ -145,6 +145,9 @@ real-alertmanager: ## Compare with real Alertmanagers (10m)
 
 real-consul: ## Compare with real Consul servers (3m)
 	$(CARGO) run --release --quiet -p wavetank-tests -- real-consul
+
+real-import: build ## Import real Consul clusters with known packet loss (10m)
+	tests/import/real.sh $(TARGET)/release/wavetank $(RUNS)/real-import
 
 interop: build ## Join real Serf and Consul agents to simulations (5m)
 	$(CARGO) build --release --quiet -p wavetank-protocol --example agent

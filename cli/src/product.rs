@@ -359,8 +359,3 @@ fn other_size_warning(imported: &Imported, path: &str) -> String {
         imported.config.gossip_nodes, imported.nodes
     )
 }
-
-/// Formats a note on one line, prefixed with its file and line number.
-pub fn note_line(note: &wavetank::config_files::Note) -> String {
-    note.to_string()
-}

@@ -16,16 +16,20 @@ use crate::{
 impl Imported {
     /// Returns the settings that a file sets explicitly or that differ from the preset.
     pub fn preset_overrides(&self) -> impl Iterator<Item = &Setting> {
-        let preset = presets::get(self.preset).map(|p| &p.config);
-        self.settings.iter().filter(move |setting| {
+        self.settings.iter().filter(|setting| {
             // If this key is omitted, a scenario derives it from its node count.
             if self.product == Product::Alertmanager && setting.name == "gossip_nodes" {
                 return !self.names_each_peer_once;
             }
-            let default = preset.and_then(|p| ConfigKey::named(setting.name).get(p));
-            matches!(setting.origin, Origin::File { .. })
-                || default.is_none_or(|default| default.to_string() != setting.value)
+            matches!(setting.origin, Origin::File { .. }) || !self.is_default(setting)
         })
+    }
+
+    /// Returns whether one of [`Self::settings`] has the preset's value.
+    pub fn is_default(&self, setting: &Setting) -> bool {
+        let preset = presets::get(self.preset);
+        let default = preset.and_then(|preset| ConfigKey::named(setting.name).get(&preset.config));
+        default.is_some_and(|default| default.to_string() == setting.value)
     }
 
     /// Returns the default scenario as YAML, with the imported settings and a comment on each

@@ -10,7 +10,8 @@ use crate::{MAX_INPUT_BYTES, Survey};
 /// The maximum size of an archive after decompression, including the files that are skipped.
 const MAX_ARCHIVE_BYTES: u64 = 2 << 30;
 /// The files that describe the cluster. Logs and profiles are skipped.
-const FILES: [&str; 4] = ["agent.json", "cluster.json", "members.json", "metrics.json"];
+const FILES: [&str; 5] =
+    ["agent.json", "cluster.json", "members.json", "listpeers.json", "metrics.json"];
 
 /// Returns whether a file that starts with these bytes is compressed with gzip.
 pub fn is_archive(start: &[u8]) -> bool {

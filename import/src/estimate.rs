@@ -2,6 +2,7 @@
 
 use wavetank::{
     applications::Config,
+    protocol::formulas::suspicion_limits,
     reports::stats::{bounds::share_interval, poisson, special::invert},
 };
 
@@ -46,6 +47,8 @@ pub struct Estimates {
 /// The agents' counters, with the settings that give them meaning.
 pub struct Observed<'a> {
     pub agents: Vec<Agent>,
+    /// The number of members of the LAN pool.
+    pub members: u32,
     pub lan: &'a Config,
     /// The settings of the servers' second pool, if the product has one.
     pub wan: Option<&'a Config>,
@@ -109,20 +112,19 @@ impl Observed<'_> {
 
     fn loss(&self, has_all: bool) -> Option<Estimate> {
         let agents = self.cleanest();
-        let by_probes = if sum(&agents, Probes) < MIN_PROBES {
-            None
-        } else if self.mixed_with(agents[0]).is_none() {
-            self.loss_from_probe_time(&agents)
-        } else {
-            Some(self.loss_from_fallback_pings(&agents))
-        };
-        // Stalled nodes delay probes but lose no bytes, so the bytes are the better measure. But they
-        // also miss packets to nodes that are down, in which case the probes contradict them.
-        let is_plausible = |by_bytes: &Estimate| {
-            by_probes.as_ref().is_none_or(|other| by_bytes.interval[0] <= other.interval[1])
-        };
+        if sum(&agents, Probes) < MIN_PROBES {
+            return None;
+        }
+        // Stalled nodes delay probes but lose no bytes, so the bytes are the better measure.
         let by_bytes = has_all.then(|| self.loss_from_bytes()).flatten();
-        by_bytes.filter(is_plausible).or(by_probes)
+        let by_time = self.loss_from_probe_time(&agents);
+        // The bytes also include those sent to nodes that are down, which the probes contradict.
+        let limit =
+            by_time.as_ref().map_or(1.0, |found| found.interval[1] * self.dilution(&agents));
+        let by_bytes = by_bytes.filter(|found| found.interval[0] <= limit);
+        // A timeout in the WAN pool is longer, so the time of mixed probes is only an upper limit.
+        let is_mixed = self.mixed_with(agents[0]).is_some();
+        by_bytes.or(if is_mixed { Some(self.loss_from_pings(&agents, limit)) } else { by_time })
     }
 
     /// Returns the factor by which the LAN pool's loss is higher if the WAN pool loses nothing.
@@ -135,14 +137,17 @@ impl Observed<'_> {
         let agents = Vec::from_iter(&self.agents);
         let [sent, received, probes] = [UdpSent, UdpReceived, Probes].map(|c| sum(&agents, c));
         // Agents that start at different times send their first packets to each other unevenly.
-        let is_usable =
-            agents.iter().all(|a| !a.is_since_start && a[UdpSent].min(a[UdpReceived]) > 0.0);
+        let is_usable = sum(&agents, Counter::Failures) == 0.0
+            && agents.iter().all(|a| !a.is_since_start && a[UdpSent].min(a[UdpReceived]) > 0.0);
         // A probe is two packets. Their sizes vary, so each probe counts as only one trial.
         let lost = (1.0 - received / sent) * probes;
-        if !is_usable || probes < MIN_PROBES || lost < -probes.sqrt() / 10.0 {
+        // Agents are scraped at different times, so the sums differ a little even without loss.
+        let slack = probes.sqrt() / 10.0;
+        if !is_usable || lost < -slack {
             return None;
         }
-        let [low, high] = share_interval(lost.round() as u64, probes as u64);
+        let bounds = |lost: f64| share_interval(lost.round() as u64, probes as u64);
+        let (low, high) = (bounds(lost - slack)[0], bounds(lost + slack)[1]);
         let interval = [low, (high * self.dilution(&agents)).min(1.0)];
         let metrics = vec![UdpSent.name(), UdpReceived.name()];
         Some(Estimate { value: (lost / probes).clamp(low, high), interval, metrics })
@@ -166,7 +171,10 @@ impl Observed<'_> {
         // Successful probes take a round trip. Their mean is between zero and a few medians.
         let rtts = agents.iter().filter_map(|agent| agent.rtt);
         let rtt = rtts.clone().sum::<f64>() / rtts.count().max(1) as f64;
-        let less = |rtts: f64| in_timeouts(millis - rtts * rtt.max(0.5) * probes);
+        // Until a node that is down is declared dead, about one member at a time waits for it.
+        let detection = suspicion_limits(self.lan, self.members).min as f64 + 2.0 * interval;
+        let waits = sum(agents, Counter::Failures) * detection / 1e6 / f64::from(self.members);
+        let less = |times: f64| in_timeouts(millis - times * (rtt.max(0.5) * probes + waits));
         (millis > 0.0).then(|| Estimate {
             value: loss(less(1.0)),
             interval: [loss(counted(less(4.0)).0), loss(counted(less(0.0)).1)],
@@ -174,17 +182,24 @@ impl Observed<'_> {
         })
     }
 
-    /// Counts the TCP fallback pings, which are the accepted connections other than push/pull syncs.
-    fn loss_from_fallback_pings(&self, agents: &[&Agent]) -> Estimate {
+    /// Counts the TCP fallback pings. The result does not exceed `limit`.
+    fn loss_from_pings(&self, agents: &[&Agent], limit: f64) -> Estimate {
         let [accepts, syncs, probes] = [Accepts, Connects, Probes].map(|c| sum(agents, c));
-        let loss = |pings: f64| 1.0 - (1.0 - (pings / probes).clamp(0.0, 1.0)).sqrt();
-        let (low, high) = counted(accepts.max(syncs));
+        let loss = |pings: f64| (1.0 - (1.0 - (pings / probes).clamp(0.0, 1.0)).sqrt()).min(limit);
+        let (pings, (low, high)) = (fallback_pings(agents), counted(accepts.max(syncs)));
         Estimate {
-            value: loss(accepts - syncs),
-            interval: [loss(low - syncs), loss((high - syncs) * self.dilution(agents))],
+            value: loss(pings),
+            interval: [loss(pings + low - accepts), loss((high - syncs) * self.dilution(agents))],
             metrics: vec![Accepts.name(), Connects.name()],
         }
     }
+}
+
+/// Returns the number of accepted connections other than push/pull syncs, of which an agent accepts
+/// as many as it starts, and joins, which go to the servers.
+pub fn fallback_pings(agents: &[&Agent]) -> f64 {
+    let joins: f64 = agents.iter().filter(|a| a.is_server).map(|a| a[Counter::Joins]).sum();
+    (sum(agents, Accepts) - sum(agents, Connects) - joins).max(0.0)
 }
 
 /// Returns the probability that a ping or its ack is lost.

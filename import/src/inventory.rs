@@ -18,7 +18,7 @@ pub struct Member {
     /// Whether the node has failed. Nodes that left are not recorded.
     pub has_failed: bool,
     /// The product's release, if the list states it.
-    pub release: Option<String>,
+    pub release: Sourced<String>,
 }
 
 /// A Consul service.
@@ -51,7 +51,7 @@ impl Coordinate {
 /// What a fact is about, for naming its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
-    Members,
+    Catalog,
     Zones,
     Coordinates,
     WanCoordinates,
@@ -68,6 +68,10 @@ pub struct Inventory {
     /// The datacenter of the agent that was asked.
     pub datacenter: Option<String>,
     pub members: BTreeMap<NodeId, Member>,
+    /// The inputs that added to `members`.
+    pub lists: Vec<String>,
+    /// Whether the settings of a Consul server are known.
+    pub has_server_settings: bool,
     /// The datacenters whose clients are in `members`.
     pub listed: BTreeSet<String>,
     /// The nodes in Consul's catalog that have an agent.

@@ -212,7 +212,6 @@ impl Reader<'_> {
         if let Some(size) = size.filter(|_| is_current && value > 0.0) {
             self.metrics.sizes.entry(size).or_default().push((value as u32, name.to_owned()));
         }
-        self.metrics.are_given = true;
         // Loki and Tempo have some of Mimir's metric names too.
         match software.filter(|_| short == "build_info") {
             Some(software) => self.inventory.identify_dskit(software, self.source),
@@ -239,10 +238,12 @@ impl Metrics {
         if !text.ends_with('\n') {
             return Err("the last line of the scrape is incomplete; save it again".to_owned());
         }
+        if !text.lines().any(has_prefix) {
+            return Err("the scrape has no metrics of a known product".to_owned());
+        }
         // Without the comments, every series is a plain sample.
         let lines = text.lines().filter(|line| has_prefix(line) || line.starts_with("process_"));
         let scrape = Scrape::parse(lines.map(|line| Ok(line.to_owned())));
-        let was_given = std::mem::take(&mut self.are_given);
         let (mut reader, mut agents) =
             (Reader { metrics: self, inventory, source }, BTreeMap::new());
         for sample in &scrape.map_err(|error| error.to_string())?.samples {
@@ -250,9 +251,6 @@ impl Metrics {
             // The output of `/federate` has several agents.
             let agent = agents.entry(sample.labels.get("instance").map(str::to_owned)).or_default();
             reader.sample(agent, (&sample.metric, value, true), |key| sample.labels.get(key))?;
-        }
-        if !std::mem::replace(&mut self.are_given, was_given) {
-            return Err("the scrape has no gossip metrics of a known product".to_owned());
         }
         self.are_given = true;
         let file = source.rsplit('/').next().unwrap_or_default();

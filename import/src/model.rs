@@ -7,7 +7,7 @@ use wavetank::{
     config_files::{self, File, Imported, NoteKind, Origin, Pool, Product, Service},
     protocol::time::SECOND,
     reports::units::{human, plural},
-    scenarios::{Release, Software, write_duration},
+    scenarios::{Release, Software, presets, write_duration},
     sim_core::outcome::Unit,
 };
 
@@ -98,7 +98,6 @@ impl Survey {
         let software = self.software(product);
         let agents = self.metrics.agents();
         let (topology, is_size_known) = self.topology(product, lan.as_ref(), &agents, options)?;
-        let is_federated = topology.groups.keys().any(|kind| kind.datacenter != topology.local);
         let wan = if product == Product::Consul { self.imported(Pool::Wan)? } else { None };
         let preset = match (&lan, software) {
             (Some(lan), _) if lan.preset != "consul-dev" => lan.preset.to_owned(),
@@ -106,13 +105,12 @@ impl Survey {
             _ => software.name().to_lowercase(),
         };
         let name = options.name.or(Some(topology.local.as_str()).filter(|name| !name.is_empty()));
-        let zones = self.inventory.source(Topic::Zones).to_owned();
         let mut draft = Draft {
             name: name.unwrap_or(product.name()),
             product,
             preset: &preset,
             topology: &topology,
-            zones: &zones,
+            zones: self.inventory.source(Topic::Zones).to_owned(),
             settings: Vec::new(),
             links: Vec::new(),
             services: Vec::new(),
@@ -121,93 +119,37 @@ impl Survey {
         };
         let release = self.release(software, lan.as_ref(), &mut draft.settings);
         let defaults = checked(&draft)?.settings();
-        let mut settings = self.settings(lan.as_ref(), wan.as_ref().filter(|_| is_federated));
-        let (within, mut links) = topology.latencies(&self.inventory);
-        let [lan_source, wan_source] = [Topic::Coordinates, Topic::WanCoordinates]
-            .map(|t| self.inventory.source(t).to_owned());
-        let latency = options.latency.map(|latency| (latency.to_owned(), "--latency"));
-        let latency =
-            latency.or(within.map(|latency| (write_duration(latency), lan_source.as_str())));
-        settings.extend(
-            latency.map(|(value, source)| Setting::new("network", "latency", &value, source)),
-        );
-        settings.retain(|s| {
+        let wan_if_used = wan.as_ref().filter(|_| topology.is_federated());
+        draft.settings.extend(self.settings(lan.as_ref(), wan_if_used).into_iter().filter(|s| {
             !defaults.contains(&(format!("{}.{}", s.section, s.name), s.value.clone()))
-        });
-        draft.settings.extend(settings);
-        // Coordinates are too noisy to tell smaller differences.
-        links.retain(|(_, latency)| {
-            options.latency.is_none() && within.is_none_or(|w| *latency > w + w / 2)
-        });
-        for (label, links, source) in [
-            ("zone", links, &lan_source),
-            ("datacenter", topology.wan_latencies(&self.inventory), &wan_source),
-        ] {
-            draft.links.extend(links.into_iter().map(|(places, latency)| {
-                (
-                    places.map(|place| format!("{{{label}: {}}}", scalar(&place))),
-                    latency,
-                    source.as_str(),
-                )
-            }));
-        }
+        }));
+        self.add_latencies(&mut draft, options.latency);
 
         let plan = checked(&draft)?.plan;
-        let default_wan =
-            &wavetank::scenarios::presets::get("consul-wan").expect("a preset").config;
+        let default_wan = &presets::get("consul-wan").expect("a preset").config;
         let wan = wan.as_ref().map_or(default_wan, |wan| &wan.config);
-        let wan = (product == Product::Consul).then_some(wan);
-        let observed = Observed { agents, lan: &plan.cluster.configs[0], wan };
-        let members = topology.count(|kind| {
-            kind.datacenter == topology.local && (product != Product::Nomad || !kind.is_client)
-        });
-        let has_all = is_size_known && observed.agents.len() as u32 >= members;
-        let has_counters =
-            self.metrics.are_given && matches!(product, Product::Consul | Product::Nomad);
-        let estimates = has_counters.then(|| observed.estimates(has_all));
-        if observed.agents.len() as u32 > 2 * topology.count(|_| true) {
-            self.warn(format!(
-                "The metrics cover {}, so they probably include other clusters. Use --selector.",
-                plural(observed.agents.len(), "agent")
-            ));
-        }
-        let loss = estimates.as_ref().and_then(|estimates| estimates.loss.as_ref());
-        draft.settings.extend(loss_setting(options.loss, loss));
-        draft.timeline = estimates.as_ref().map(|found| churn(found, &draft)).unwrap_or_default();
-        let fitted = loss.filter(|_| options.loss.is_none());
-        let comparisons = match &estimates {
-            Some(_) if loss.is_some() && options.nodes.is_none_or(|_| !is_size_known) => {
-                check::compare(&draft.text(), &observed, fitted)?
-            }
-            _ => Vec::new(),
+        let observed = Observed {
+            agents,
+            members: topology.count_local(|kind| product != Product::Nomad || !kind.is_client),
+            lan: &plan.cluster.configs[0],
+            wan: (product == Product::Consul).then_some(wan),
         };
-        let query = (has_counters && loss.is_none()).then(|| {
-            let [received, sent] = [Counter::UdpReceived, Counter::UdpSent]
-                .map(|counter| format!("sum(increase({product}_{}[1h]))", counter.name()));
-            format!("1 - {received}\n  / {sent}")
-        });
-        if options.loss.is_none() && loss.is_none() {
-            self.warn(no_loss(product, has_counters).to_owned());
-        }
+        let estimates = self.add_estimates(&mut draft, &observed, is_size_known, options.loss);
+        let loss = estimates.as_ref().and_then(|estimates| estimates.loss.as_ref());
+        // A cluster of another size has other metrics.
+        let comparisons = if loss.is_some() && (options.nodes.is_none() || !is_size_known) {
+            check::compare(&draft.text(), &observed, loss.filter(|_| options.loss.is_none()))?
+        } else {
+            Vec::new()
+        };
+        let query = (estimates.is_some() && loss.is_none()).then(|| loss_query(product));
 
         draft.services = self.services(&topology, lan.as_ref());
-        if draft.timeline.is_empty() && product != Product::Nomad {
-            draft.duration = "3m";
-        }
-        let nodes =
-            if product == Product::Nomad { "{nodes: servers, pick: 1}" } else { "{pick: 1}" };
-        draft.timeline.extend([
-            (
-                format!("{{at: 10s, update: {{nodes: {nodes}}}}}"),
-                "examples; add your own faults".into(),
-            ),
-            (format!("{{at: 30s, crash: {{nodes: {nodes}}}}}"), String::new()),
-        ]);
+        add_examples(&mut draft);
         checked(&draft)?;
         let instances =
-            |name: &String| (plain(name), topology.count(|k| k.services.contains(name)));
-        let datacenters: BTreeSet<_> =
-            topology.groups.keys().map(|k| k.datacenter.clone()).collect();
+            |name: &String| (plain(name), topology.count(|kind| kind.services.contains(name)));
+        let datacenters = BTreeSet::from_iter(topology.groups.keys().map(|k| k.datacenter.clone()));
         Ok(Model {
             scenario: draft.text(),
             software,
@@ -220,6 +162,73 @@ impl Survey {
             warnings: self.warnings,
             query,
         })
+    }
+
+    /// Adds the latency within a zone, between zones and between datacenters. `given` replaces the
+    /// first two.
+    fn add_latencies(&mut self, draft: &mut Draft<'_>, given: Option<&str>) {
+        let (inventory, topology) = (&self.inventory, draft.topology);
+        let (within, mut zones) = topology.latencies(inventory);
+        let measured = within.map(|ns| (write_duration(ns), inventory.source(Topic::Coordinates)));
+        let latency = given.map(|latency| (latency.to_owned(), "--latency")).or(measured);
+        let setting =
+            |(value, source): (String, _)| Setting::new("network", "latency", &value, source);
+        draft.settings.extend(latency.map(setting));
+        // Coordinates are too noisy to tell smaller differences.
+        zones.retain(|(_, ns)| given.is_none() && within.is_none_or(|own| *ns > own + own / 2));
+        let datacenters = topology.wan_latencies(inventory);
+        let lacks_wan = topology.is_federated() && datacenters.is_empty();
+        let kinds = [
+            ("zone", zones, Topic::Coordinates),
+            ("datacenter", datacenters, Topic::WanCoordinates),
+        ];
+        for (label, links, topic) in kinds {
+            for (places, latency) in links {
+                let places = places.map(|place| format!("{{{label}: {}}}", scalar(&place)));
+                draft.links.push((places, latency, inventory.source(topic).to_owned()));
+            }
+        }
+        if lacks_wan {
+            let advice = "Add it to the scenario under network.links.";
+            self.warn(format!("The latency between the datacenters is unknown. {advice}"));
+        }
+    }
+
+    /// Adds the packet loss and the churn. `given` replaces the estimate of the loss.
+    fn add_estimates(
+        &mut self,
+        draft: &mut Draft<'_>,
+        observed: &Observed<'_>,
+        is_size_known: bool,
+        given: Option<&str>,
+    ) -> Option<Estimates> {
+        let agents = observed.agents.len();
+        if agents as u32 > 2 * draft.topology.count(|_| true) {
+            let agents = plural(agents, "agent");
+            self.warn(format!(
+                "The metrics cover {agents}, so they probably include other clusters. Use --selector."
+            ));
+        }
+        let has_counters = matches!(draft.product, Product::Consul | Product::Nomad);
+        let has_all = is_size_known && agents as u32 >= observed.members;
+        let estimates =
+            (has_counters && self.metrics.are_given).then(|| observed.estimates(has_all));
+        let loss = loss_setting(given, estimates.as_ref().and_then(|all| all.loss.as_ref()));
+        if loss.is_none() {
+            let advice = match &estimates {
+                Some(_) if agents == 0 => {
+                    "The metrics have no gossip counters. Set telemetry.prometheus_retention_time, \
+                     and scrape the agents."
+                }
+                Some(_) => "The metrics are insufficient. Collect at least two minutes of them.",
+                None if has_counters => "Add --prometheus, scrapes or --loss.",
+                None => "Add --loss.",
+            };
+            self.warn(format!("Packet loss is unknown, so the scenario has none. {advice}"));
+        }
+        draft.settings.extend(loss);
+        draft.timeline = estimates.as_ref().map(|all| churn(all, draft)).unwrap_or_default();
+        estimates
     }
 
     /// Imports the settings of one pool, if any input has settings.
@@ -260,20 +269,22 @@ impl Survey {
         is_known |= product != Product::Consul && !topology.groups.is_empty();
         let scraped =
             agents.iter().filter(|a| a.is_server || product == Product::Nomad).count() as u32;
-        let local = topology.local.clone();
-        if has_servers && topology.count(|kind| kind.datacenter == local && !kind.is_client) == 0 {
+        if has_servers && topology.count_local(|kind| !kind.is_client) == 0 {
             let configured = config.and_then(Imported::server_count);
             let servers =
                 if scraped > 0 && agents.len() > 1 { scraped } else { configured.unwrap_or(3) };
-            let size = topology.count(|kind| kind.datacenter == local);
+            let size = topology.count_local(|_| true);
             topology.fill(servers, false, "servers assumed");
-            topology.resize(size.max(servers));
+            // Consul's other lists include the servers.
+            if product == Product::Consul {
+                topology.resize(size.max(servers));
+            }
             let advice = format!("Add the output of `{}`.", member_list(product));
             self.warnings.push(format!("No input lists the servers. Assumed {servers}. {advice}"));
         }
         match options.nodes {
             Some(nodes) => {
-                let servers = topology.count(|k| k.datacenter == local && !k.is_client);
+                let servers = topology.count_local(|kind| !kind.is_client);
                 if nodes < servers {
                     return Err(Error::Usage(format!(
                         "--nodes must be at least {servers}, the number of servers"
@@ -311,10 +322,7 @@ impl Survey {
         settings: &mut Vec<Setting>,
     ) -> Option<String> {
         let inventory = &self.inventory;
-        let listed = inventory.members.values().filter_map(|member| member.release.clone());
-        let source = inventory.sources.get(&Topic::Members).or(self.exports.first());
-        let mut all: Vec<_> =
-            listed.map(|found| (found, source.cloned().unwrap_or_default())).collect();
+        let mut all = Vec::from_iter(inventory.members.values().filter_map(|m| m.release.clone()));
         if all.is_empty() {
             all.extend(self.metrics.releases.iter().chain(&inventory.release).cloned());
         }
@@ -371,8 +379,14 @@ impl Survey {
         };
         let is_relevant = |kind| matches!(kind, NoteKind::Unknown | NoteKind::UnreadSource);
         for note in lan.notes.iter().filter(|note| is_relevant(note.kind)) {
-            let key = Some(&note.key).filter(|key| !key.is_empty()).map(|key| format!("{key}: "));
-            self.warn(format!("{}: {}{}.", note.file, key.unwrap_or_default(), note.text));
+            if note.key != "ServerMode" {
+                self.warn(format!("{note}."));
+            } else if !self.inventory.has_server_settings {
+                let unknown = "The agent is a client, so the servers' Raft settings are unknown.";
+                self.warn(format!(
+                    "{unknown} Import from a server, or add a server's config files."
+                ));
+            }
         }
         let own = |section: &str, setting: &config_files::Setting| {
             Setting::new(section, setting.name, &setting.value, &self.source(&setting.origin))
@@ -395,12 +409,11 @@ impl Survey {
         for setting in lan.servers.iter().filter(|s| !matches!(s.name, "servers" | "version")) {
             all.push(own(if setting.name == "retry_join" { "cluster" } else { &section }, setting));
         }
-        let of_wan = wan.iter().flat_map(|wan| wan.preset_overrides());
-        all.extend(
-            of_wan
-                .filter(|s| s.key.starts_with("gossip_wan"))
-                .map(|s| own("cluster.consul.gossip_wan", s)),
-        );
+        if let Some(wan) = wan {
+            let changed = wan.settings.iter().filter(|setting| !wan.is_default(setting));
+            let changed = changed.filter(|setting| setting.key.starts_with("gossip_wan"));
+            all.extend(changed.map(|setting| own("cluster.consul.gossip_wan", setting)));
+        }
         all.extend(lan.dns.iter().map(|setting| own("dns", setting)));
         all
     }
@@ -465,17 +478,24 @@ fn member_list(product: Product) -> &'static str {
     }
 }
 
-fn no_loss(product: Product, has_counters: bool) -> &'static str {
-    match product {
-        _ if has_counters => {
-            "The metrics are insufficient to estimate packet loss, so the scenario has none. Set \
-             telemetry.prometheus_retention_time, and collect at least two minutes of metrics."
-        }
-        Product::Consul | Product::Nomad => {
-            "Packet loss is unknown, so the scenario has none. Add --prometheus, scrapes or --loss."
-        }
-        _ => "Packet loss is unknown, so the scenario has none. Add --loss.",
+/// Returns a PromQL query for the packet loss.
+fn loss_query(product: Product) -> String {
+    let [received, sent] = [Counter::UdpReceived, Counter::UdpSent]
+        .map(|counter| format!("sum(increase({product}_{}[1h]))", counter.name()));
+    format!("1 - {received}\n  / {sent}")
+}
+
+/// Adds an update and a crash, so that a run has something to measure.
+fn add_examples(draft: &mut Draft<'_>) {
+    let is_nomad = draft.product == Product::Nomad;
+    // Churn and Nomad's heartbeats need a longer run.
+    if draft.timeline.is_empty() && !is_nomad {
+        draft.duration = "3m";
     }
+    let nodes = if is_nomad { "{nodes: servers, pick: 1}" } else { "{pick: 1}" };
+    let note = "examples; add your own faults".to_owned();
+    draft.timeline.push((format!("{{at: 10s, update: {{nodes: {nodes}}}}}"), note));
+    draft.timeline.push((format!("{{at: 30s, crash: {{nodes: {nodes}}}}}"), String::new()));
 }
 
 fn loss_setting(given: Option<&str>, estimate: Option<&Estimate>) -> Option<Setting> {

@@ -27,10 +27,10 @@ pub struct Draft<'a> {
     pub preset: &'a str,
     pub topology: &'a Topology,
     /// The source of the zones.
-    pub zones: &'a str,
+    pub zones: String,
     pub settings: Vec<Setting>,
     /// The selectors of two places, the latency between them, and its source.
-    pub links: Vec<([String; 2], Nanos, &'a str)>,
+    pub links: Vec<([String; 2], Nanos, String)>,
     /// Each service's definition, and its source.
     pub services: Vec<(Service, String)>,
     /// Timeline events, each with its source.
@@ -74,7 +74,7 @@ impl Draft<'_> {
     fn groups(&self) -> Vec<(String, &Kind, u32)> {
         let all = &self.topology.groups;
         let has_ring = self.product == Product::Dskit && all.keys().any(|kind| !kind.is_client);
-        let is_federated = all.keys().any(|kind| kind.datacenter != self.topology.local);
+        let is_federated = self.topology.is_federated();
         let mut names = BTreeSet::new();
         let group = |(kind, &nodes): (&'_ Kind, &u32)| {
             let role = match (self.has_servers(), has_ring, kind.is_client) {
@@ -126,7 +126,7 @@ impl Draft<'_> {
             line(&mut out, &format!("  nodes: {}", self.topology.count(|_| true)), &sources);
             self.topology.count(|kind| !kind.is_client).to_string()
         } else {
-            let zones = Some(self.zones).filter(|zones| !zones.is_empty());
+            let zones = Some(&self.zones).filter(|zones| !zones.is_empty());
             let zones = zones.map(|source| format!("; zones: {source}")).unwrap_or_default();
             line(&mut out, "  groups:", &(sources + &zones));
             self.write_groups(&mut out, &groups);
@@ -142,7 +142,7 @@ impl Draft<'_> {
         if !self.write_section(&mut out, "network", Some("network:")) && !self.links.is_empty() {
             out += "network:\n";
         }
-        let sources: BTreeSet<&str> = self.links.iter().map(|link| link.2).collect();
+        let sources: BTreeSet<&str> = self.links.iter().map(|link| link.2.as_str()).collect();
         if !sources.is_empty() {
             line(&mut out, "  links:", &Vec::from_iter(sources).join(", "));
         }
@@ -173,7 +173,7 @@ impl Draft<'_> {
     }
 
     fn write_groups(&self, out: &mut String, groups: &[(String, &Kind, u32)]) {
-        let is_federated = groups.iter().any(|(_, kind, _)| kind.datacenter != self.topology.local);
+        let is_federated = self.topology.is_federated();
         let has_ring = self.product == Product::Dskit && groups.iter().any(|g| !g.1.is_client);
         for (name, kind, nodes) in groups {
             let labels = BTreeMap::from([

@@ -60,7 +60,10 @@ impl Topology {
             };
             *groups.entry(kind).or_default() += 1;
         }
-        let sources = Vec::from_iter(inventory.sources.get(&Topic::Members).cloned());
+        let mut sources = inventory.lists.clone();
+        if inventory.listed.is_empty() {
+            sources.extend(inventory.sources.get(&Topic::Catalog).cloned());
+        }
         let mut topology = Self { local, groups, sources, services: services.len() };
         if let Some((servers, source)) = &inventory.servers {
             topology.fill(*servers, false, source);
@@ -78,6 +81,16 @@ impl Topology {
         topology
     }
 
+    /// Returns whether there are several datacenters.
+    pub fn is_federated(&self) -> bool {
+        self.groups.keys().any(|kind| kind.datacenter != self.local)
+    }
+
+    /// Returns the number of nodes in the local datacenter that match.
+    pub fn count_local(&self, matches: impl Fn(&Kind) -> bool) -> u32 {
+        self.count(|kind| kind.datacenter == self.local && matches(kind))
+    }
+
     /// Returns the number of nodes that match.
     pub fn count(&self, matches: impl Fn(&Kind) -> bool) -> u32 {
         self.groups.iter().filter(|(kind, _)| matches(kind)).map(|(_, nodes)| nodes).sum()
@@ -86,8 +99,7 @@ impl Topology {
     /// Adds unnamed nodes until the local datacenter has `wanted` servers, or else `wanted` nodes.
     /// Returns their number.
     pub fn fill(&mut self, wanted: u32, is_client: bool, source: &str) -> u32 {
-        let known =
-            self.count(|kind| kind.datacenter == self.local && (is_client || !kind.is_client));
+        let known = self.count_local(|kind| is_client || !kind.is_client);
         let missing = wanted.saturating_sub(known);
         if missing > 0 {
             let kind = Kind { datacenter: self.local.clone(), is_client, ..Kind::default() };
@@ -102,7 +114,7 @@ impl Topology {
     pub fn resize(&mut self, nodes: u32) {
         let local = self.local.clone();
         let is_scaled = |kind: &Kind| kind.datacenter == local && kind.is_client;
-        let wanted = nodes.saturating_sub(self.count(|k| k.datacenter == local && !k.is_client));
+        let wanted = nodes.saturating_sub(self.count_local(|kind| !kind.is_client));
         let (mut old, mut new) = (u64::from(self.count(is_scaled)), u64::from(wanted));
         for (_, size) in self.groups.iter_mut().filter(|(kind, _)| is_scaled(kind)) {
             let share = (u64::from(*size) * new).div_ceil(old);
@@ -116,8 +128,11 @@ impl Topology {
     pub fn latencies(&self, inventory: &Inventory) -> (Option<Nanos>, Vec<([String; 2], Nanos)>) {
         let mut zones: BTreeMap<Option<&String>, Vec<Coordinate>> = BTreeMap::new();
         for (node, coordinate) in &inventory.coordinates {
-            let zone = inventory.zones.get(&(self.local.clone(), node.clone()));
-            zones.entry(zone).or_default().push(coordinate.clone());
+            // The list does not name its datacenter, and each has its own coordinate system.
+            let id = (self.local.clone(), node.clone());
+            if inventory.members.contains_key(&id) || !inventory.listed.contains(&self.local) {
+                zones.entry(inventory.zones.get(&id)).or_default().push(coordinate.clone());
+            }
         }
         let within = zones.values().flat_map(|all| round_trips(all, all));
         let is_used = |zone: &String| self.groups.keys().any(|k| k.zone.as_ref() == Some(zone));
@@ -158,8 +173,10 @@ fn nodes(
     }
     let is_new = |id: &NodeId| !inventory.members.contains_key(id);
     if product == Product::Consul {
-        let peers = inventory.peers.iter().map(|name| (local.to_owned(), name.clone()));
-        nodes.extend(peers.filter(is_new).map(|id| (id, true)));
+        // A list of Raft peers does not name its datacenter.
+        let names = BTreeSet::from_iter(inventory.members.keys().map(|id| &id.1));
+        let peers = inventory.peers.iter().filter(|name| !names.contains(name));
+        nodes.extend(peers.map(|name| ((local.to_owned(), name.clone()), true)));
     }
     for id in inventory.catalog.iter().filter(|id| is_new(id) && !inventory.listed.contains(&id.0))
     {

@@ -1,5 +1,7 @@
 //! End-to-end tests of the `wavetank` binary: its output, exit codes and files.
 
+#[cfg(feature = "clusters")]
+mod clusters;
 mod commands;
 mod compare;
 mod confidence;

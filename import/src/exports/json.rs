@@ -33,12 +33,24 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
         inventory.identify(Product::Consul, name)?;
         let config = &value["Config"];
         let id = (text(&config["Datacenter"]).to_owned(), text(&config["NodeName"]).to_owned());
-        let release = config["Version"].as_str().map(str::to_owned);
-        let member = Member { is_server: config["Server"] == true, has_failed: false, release };
+        let release = config["Version"].as_str().map(|found| (found.to_owned(), name.to_owned()));
+        let is_server = config["Server"] == true;
+        let member = Member { is_server, has_failed: false, release };
+        inventory.has_server_settings |= is_server;
         inventory.datacenter.get_or_insert_with(|| id.0.clone());
         inventory.members.entry(id).or_insert(member);
         add_statistics(survey, name, |section, key| value["Stats"][section][key].as_str());
-        survey.configs.push((name.to_owned(), raw.to_owned()));
+        // A server's settings take precedence over a client's.
+        let position = if is_server { survey.configs.len() } else { 0 };
+        survey.configs.insert(position, (name.to_owned(), raw.to_owned()));
+    } else if has(&["config", "member", "stats"]) {
+        inventory.identify(Product::Nomad, name)?;
+        let release = value["config"]["Version"]["Version"].as_str();
+        inventory.release = release.map(|release| (release.to_owned(), name.to_owned()));
+        add_statistics(survey, name, |section, key| value["stats"][section][key].as_str());
+    } else if has(&["agent", "serf"]) {
+        inventory.identify(Product::Serf, name)?;
+        add_statistics(survey, name, |section, key| value[section][key].as_str());
     } else if has(&["CleanupDeadServers"]) {
         // These replace the configuration files' values once the cluster has bootstrapped.
         let autopilot = json!({
@@ -51,7 +63,7 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
     } else if list(&value["Servers"]).iter().any(|server| server.get("Voter").is_some()) {
         let node = |server: &Value| text(server.get("Node").unwrap_or(&server["Name"])).to_owned();
         inventory.peers.extend(list(&value["Servers"]).iter().map(node));
-        inventory.cite(Topic::Members, name);
+        inventory.cite(Topic::Catalog, name);
     } else if value["consul"].is_array() {
         inventory.identify(Product::Consul, name)?;
         for service in value.as_object().into_iter().flat_map(serde_json::Map::keys) {
@@ -66,12 +78,13 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
             Row::of_tags(text(&member["name"]), text(&member["status"]), tag)
         });
         add_members(survey, name, rows.collect())?;
-    } else if has(&["cluster", "versionInfo"]) {
-        if value["cluster"]["status"] == "disabled" {
+    } else if has(&["cluster", "versionInfo"]) || has(&["peers", "status"]) {
+        let cluster = value.get("cluster").unwrap_or(value);
+        if cluster["status"] == "disabled" {
             return Err("clustering is disabled in this Alertmanager".to_owned());
         }
         let release = value["versionInfo"]["version"].as_str();
-        let peers = list(&value["cluster"]["peers"]).iter().map(|peer| Row {
+        let peers = list(&cluster["peers"]).iter().map(|peer| Row {
             name: text(&peer["name"]),
             status: "alive",
             release,
@@ -104,7 +117,10 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
     } else if has(&["Timestamp", "Counters", "Samples"]) {
         survey.metrics.read_interval(inventory, name, value)?;
     } else {
-        return Ok(false);
+        // `/v1/agent/checks` has the items of a list under their IDs.
+        let items = value.as_object().into_iter().flat_map(|object| object.values().cloned());
+        let checks = Vec::from_iter(items.filter(|item| item.get("CheckID").is_some()));
+        return Ok(!checks.is_empty() && read_list(survey, name, &checks)?);
     }
     Ok(true)
 }
@@ -126,6 +142,13 @@ fn read_list(survey: &mut Survey, name: &str, items: &[Value]) -> Result<bool, S
     }
     let read: fn(&mut Survey, &str, &Value) = if has(&["Node", "CheckID"]) {
         check
+    } else if has(&["Node", "Service", "Checks"]) {
+        |survey, name, item| {
+            let mut instance = item["Node"].as_object().cloned().unwrap_or_default();
+            instance.insert("ServiceName".to_owned(), item["Service"]["Service"].clone());
+            catalog_node(survey, name, &instance.into());
+            list(&item["Checks"]).iter().for_each(|item| check(survey, name, item));
+        }
     } else if has(&["Node", "Address"]) {
         catalog_node
     } else if has(&["Node", "Coord"]) {
@@ -190,7 +213,10 @@ fn catalog_node(survey: &mut Survey, source: &str, item: &Value) {
         inventory.cite(Topic::Zones, source);
     }
     match item["ServiceName"].as_str() {
-        None => _ = inventory.catalog.insert(id),
+        None => {
+            inventory.catalog.insert(id);
+            inventory.cite(Topic::Catalog, source);
+        }
         Some("consul") => _ = inventory.peers.insert(node),
         Some(service) => {
             inventory.services.entry(service.to_owned()).or_default().nodes.insert(node);

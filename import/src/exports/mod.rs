@@ -6,10 +6,7 @@ mod tables;
 use serde_json::{Deserializer, Value};
 use wavetank::config_files::Product;
 
-use crate::{
-    Survey,
-    inventory::{Member, Topic},
-};
+use crate::{Survey, inventory::Member};
 
 /// The advice for an input that stops in the middle.
 const EXPORT_AGAIN: &str = "export it again";
@@ -97,21 +94,18 @@ fn add_members(
         row.is_server.then(|| name.to_owned())
     };
     let is_wan = rows.iter().all(|(_, row)| local_name(row).is_some());
-    if is_wan {
-        inventory.cite(Topic::Members, source);
-    } else {
-        inventory.sources.insert(Topic::Members, source.to_owned());
-    }
+    let known = inventory.members.len();
     for (_, row) in rows.iter().filter(|(_, row)| !matches!(row.status, "left" | "leaving")) {
         let name = local_name(row).filter(|_| is_wan).unwrap_or_else(|| row.name.to_owned());
         let member = Member {
             is_server: row.is_server,
             has_failed: row.status != "alive",
-            release: row.release.map(str::to_owned),
+            release: row.release.map(|release| (release.to_owned(), source.to_owned())),
         };
-        inventory.members.insert((row.datacenter.to_owned(), name), member);
+        inventory.members.entry((row.datacenter.to_owned(), name)).or_insert(member);
         inventory.listed.extend((!is_wan).then(|| row.datacenter.to_owned()));
     }
+    inventory.lists.extend((inventory.members.len() > known).then(|| source.to_owned()));
     Ok(())
 }
 
@@ -131,7 +125,10 @@ fn add_statistics<'a>(
     let servers = peers.map(|peers| peers as u32).or_else(|| number("consul", "known_servers"));
     let sourced = |count: u32| (count > 0).then(|| (count, source.to_owned()));
     let inventory = &mut survey.inventory;
-    inventory.size = live("serf_lan").or(live("serf")).and_then(sourced).or(inventory.size.take());
+    // Only Nomad's servers gossip.
+    let is_nomad = get("nomad", "server").is_some();
+    let size = live("serf_lan").or(live("serf")).filter(|_| !is_nomad);
+    inventory.size = size.and_then(sourced).or(inventory.size.take());
     inventory.servers = servers.and_then(sourced).or(inventory.servers.take());
     if let Some(version) = get("build", "version") {
         inventory.release = Some((version.to_owned(), source.to_owned()));

@@ -11,9 +11,11 @@ const STATUSES: [&str; 5] = ["alive", "leaving", "left", "failed", "none"];
 
 /// Records the facts in a command's output. Returns `false` if the text is not such output.
 pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String> {
-    // Pasted output often includes the command.
+    // Pasted output often includes the command, and Nomad adds a hint.
+    let is_row =
+        |line: &str| !line.is_empty() && !line.starts_with("$ ") && !line.starts_with("==>");
     let lines = text.lines().zip(1..).map(|(line, number)| (number, line.trim()));
-    let mut lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with("$ "));
+    let mut lines = lines.filter(|(_, line)| is_row(line));
     let Some((_, first)) = lines.clone().next() else { return Ok(false) };
     let first = first.replace("Raft Version", "Raft").replace("Node Pool", "Pool");
     let head: Vec<&str> = first.split_whitespace().collect();
@@ -42,7 +44,7 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
             add_members(survey, name, rows.collect())?;
         }
         ["Name", "Address", "Port", "Status", ..]
-            if head.contains(&"Build") && head.ends_with(&["Region"]) =>
+            if head.contains(&"Build") && head.contains(&"Region") =>
         {
             let rows = table(lines, &head, "Region")?;
             let rows = rows.iter().map(|row| {
@@ -60,7 +62,25 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
         ["Node", "ID", "Address", "State", "Voter", ..] => {
             let rows = table(lines, &head, "Voter")?;
             survey.inventory.peers.extend(rows.iter().map(|row| row["Node"].to_owned()));
-            survey.inventory.cite(Topic::Members, name);
+            survey.inventory.cite(Topic::Catalog, name);
+        }
+        ["Cluster", "Status:", _] if text.contains("\nAddress ") => {
+            let peers = lines.skip_while(|(_, line)| !line.starts_with("Address ")).skip(1);
+            let rows = table(peers, &["Address", "Name"], "Name")?;
+            let rows = rows.iter().map(|row| {
+                (
+                    Product::Alertmanager,
+                    Row { name: row["Name"], status: "alive", ..Row::default() },
+                )
+            });
+            add_members(survey, name, rows.collect())?;
+        }
+        // The output of `serf version`, `consul version` or `nomad version`.
+        [version] | ["Serf" | "Consul" | "Nomad", version, ..]
+            if head.len() > 1 && version.starts_with('v') || text.contains("Agent Protocol: ") =>
+        {
+            let release = version.trim_start_matches('v').to_owned();
+            survey.inventory.release = Some((release, name.to_owned()));
         }
         ["agent:"] if text.contains("member_time = ") => {
             let product = if text.contains("serf_lan:") { Product::Consul } else { Product::Serf };
@@ -84,7 +104,9 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
 /// Returns the row of a Nomad client. Lists of clients do not name their region.
 pub fn nomad_client<'a>(id: &'a str, status: &str, release: Option<&'a str>) -> (Product, Row<'a>) {
     let status = if status == "ready" { "alive" } else { "failed" };
-    (Product::Nomad, Row { name: id, status, release, ..Row::default() })
+    // `nomad node status` shortens the ID.
+    let name = id.split('-').next().unwrap_or(id);
+    (Product::Nomad, Row { name, status, release, ..Row::default() })
 }
 
 type Cells<'a> = BTreeMap<&'a str, &'a str>;

@@ -9,7 +9,9 @@ use std::{
 
 use serde_json::{Value, json};
 use wavetank::{
-    Scenario, describe,
+    Scenario,
+    config_files::{self, File, Pool, files_in_directory},
+    describe,
     reports::{
         document::{Cell, Table},
         terminal::{TextPage, Tone, style},
@@ -17,13 +19,13 @@ use wavetank::{
     },
     scenarios::{
         CheckedScenario,
-        files::{MAX_FILE_BYTES, files_in_directory, read_text_from},
+        files::{MAX_FILE_BYTES, read_text_from},
     },
     sim_core::outcome::Unit,
 };
 use wavetank_import::{
-    Comparison, Estimate, Estimates, MAX_INPUT_BYTES, Model, Options, Prometheus, Quantity, Survey,
-    consul_address, is_address, is_archive, percent,
+    Agreement, Comparison, Estimate, Estimates, MAX_INPUT_BYTES, Model, Options, Prometheus,
+    Quantity, Survey, consul_address, is_address, is_archive, percent,
 };
 
 use super::{Args, Format};
@@ -93,11 +95,17 @@ fn read_directory(survey: &mut Survey, directory: &Path) -> Result<(), Failure> 
     let paths = files_below(directory, MAX_DEPTH);
     let (mut has_exports, mut skipped) = (false, Vec::new());
     let (mut configs, candidates) = (Vec::new(), files_in_directory(directory).unwrap_or_default());
-    let is_config = |path| candidates.contains(path) && product::guess_product(path).is_some();
+    // Unknown API responses are JSON too, so a JSON file must be valid to count.
+    let is_config = |path: &PathBuf, (name, text): &(String, String)| {
+        let is_valid = || config_files::import(&[File { name, text }], None, Pool::Lan).is_ok();
+        candidates.contains(path)
+            && product::guess_product(path).is_some()
+            && (!name.ends_with(".json") || is_valid())
+    };
     for path in &paths {
         match read_file(survey, path) {
             Ok(None) => has_exports = true,
-            Ok(Some(config)) if is_config(path) => configs.push(config),
+            Ok(Some(config)) if is_config(path, &config) => configs.push(config),
             // A damaged export must not go unnoticed, but other files need not be text.
             Err(Failure::Usage(why))
                 if why.starts_with("cannot import")
@@ -220,8 +228,10 @@ fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) 
         &["Per agent", ">observed", ">simulated", ""],
         model.comparisons.iter().map(row),
     ));
-    let causes = Vec::from_iter(model.comparisons.iter().filter_map(|row| row.disagreement));
-    for cause in &causes {
+    let mut causes = Vec::from_iter(model.comparisons.iter().filter_map(cause));
+    let differing = causes.len();
+    causes.dedup();
+    for cause in causes {
         page.paragraph(2, style::NONE, cause);
     }
     if !model.warnings.is_empty() {
@@ -234,11 +244,15 @@ fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) 
         page.line("This query gives the packet loss if all agents are scraped:");
         query.lines().for_each(|line| page.line(&format!("  {line}")));
     }
-    let tested = model.comparisons.iter().filter(|row| !row.is_fitted).count();
-    let verdict = match (tested, causes.len()) {
-        (0, _) => "the model was not compared with metrics".to_owned(),
-        (_, 0) => format!("the model agrees with all {tested} metrics that it was not fitted to"),
-        (_, some) => format!("the model disagrees with {some} of {tested} metrics"),
+    let count = |wanted| model.comparisons.iter().filter(|row| row.agreement == wanted).count();
+    let (agreeing, open) = (count(Agreement::Agrees), count(Agreement::Inconclusive));
+    let verdict = match (agreeing + open + differing, differing, open) {
+        (0, ..) => "the model was not compared with metrics".to_owned(),
+        (all, 0, 0) => format!("the model matches all {all} metrics that it was not fitted to"),
+        (all, 0, _) => {
+            format!("the model matches {agreeing} of {all} metrics; the rest need more data")
+        }
+        (all, ..) => format!("the model disagrees with {differing} of {all} metrics"),
     };
     page.conclude(Tone::Plain, &verdict);
     match &args.out {
@@ -251,6 +265,11 @@ fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) 
     page.out
 }
 
+/// Returns what usually causes a disagreement.
+const fn cause(comparison: &Comparison) -> Option<&'static str> {
+    if let Agreement::Differs(cause) = comparison.agreement { Some(cause) } else { None }
+}
+
 fn row(comparison: &Comparison) -> Vec<Cell> {
     let value = |value: f64| match comparison.quantity {
         Quantity::Fraction => percent(value),
@@ -258,10 +277,10 @@ fn row(comparison: &Comparison) -> Vec<Cell> {
         Quantity::PerHour => format!("{}/h", number(value)),
         Quantity::Depth => number((value * 10.0).round() / 10.0),
     };
-    let mark = if comparison.is_fitted {
-        "fitted".into()
-    } else {
-        Cell::passed(Some(comparison.disagreement.is_none()))
+    let mark = match comparison.agreement {
+        Agreement::Fitted => "fitted".into(),
+        Agreement::Inconclusive => "too few events to tell".into(),
+        other => Cell::passed(Some(other == Agreement::Agrees)),
     };
     vec![
         comparison.label.into(),
@@ -299,9 +318,15 @@ fn as_json(model: &Model, checked: &CheckedScenario) -> Value {
         })
         .collect();
     let checks = model.comparisons.iter().map(|row| {
+        let result = match row.agreement {
+            Agreement::Fitted => "fitted",
+            Agreement::Agrees => "agrees",
+            Agreement::Inconclusive => "inconclusive",
+            Agreement::Differs(_) => "differs",
+        };
         json!({
             "label": row.label, "observed": row.observed, "simulated": row.simulated,
-            "fitted": row.is_fitted, "agrees": row.disagreement.is_none(), "cause": row.disagreement,
+            "result": result, "cause": cause(row),
         })
     });
     json!({

@@ -15,7 +15,7 @@ use super::check::wrap;
 use crate::{
     exit::{Exit, Failure},
     folder,
-    product::{self, ProductChoice, note_line, pool_name},
+    product::{self, ProductChoice, pool_name},
     screen::{Screen, pretty_json},
 };
 
@@ -136,7 +136,7 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         Format::Text => screen.print(&as_text(&imported, screen))?,
         Format::Json => screen.print(&as_json(&imported))?,
         Format::Yaml => {
-            imported.notes.iter().for_each(|note| screen.note(&note_line(note)));
+            imported.notes.iter().for_each(|note| screen.note(&note.to_string()));
             screen.print(&scenario)?;
         }
     }
@@ -225,7 +225,7 @@ fn write_notes(out: &mut String, notes: &[Note], screen: &Screen) {
         }
         let _ = writeln!(out, "\n{}", screen.style(style::BOLD, title));
         for note in in_section {
-            paragraph(out, &note_line(note));
+            paragraph(out, &note.to_string());
         }
     }
     let ignored: Vec<String> = notes

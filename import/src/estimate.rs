@@ -161,8 +161,8 @@ impl Observed<'_> {
         let (probes, millis) = (sum(agents, Probes), sum(agents, ProbeMillis));
         let in_timeouts = |millis: f64| (millis * 1e6 / timeout).max(0.0);
         let mean_cost = |loss: f64| {
-            let indirect_fails = 1.0 - (1.0 - loss).powi(4);
-            let all_fail = indirect_fails.powi(self.lan.indirect_checks as i32);
+            let indirect_fails = direct_fails(direct_fails(loss));
+            let all_fail: f64 = (0..self.lan.indirect_checks).map(|_| indirect_fails).product();
             direct_fails(loss) * (1.0 + all_fail * (interval / timeout - 1.0).max(0.0))
         };
         let loss = |timeouts: f64| {

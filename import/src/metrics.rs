@@ -109,7 +109,7 @@ impl Agent {
     /// Returns the increases over a series of snapshots. It skips the periods with a restart, so
     /// the result is the last snapshot if nothing else remains.
     fn increases(snapshots: &[Self]) -> Option<Self> {
-        let snapshots = Vec::from_iter(snapshots.iter().filter(|s| s[Counter::Rounds] > 0.0));
+        let snapshots: Vec<_> = snapshots.iter().filter(|s| s[Counter::Rounds] > 0.0).collect();
         let mut total = Self { counts: Default::default(), ..(*snapshots.last()?).clone() };
         for pair in snapshots.windows(2).filter(|p| p[0][Counter::Rounds] <= p[1][Counter::Rounds])
         {
@@ -286,7 +286,7 @@ impl Metrics {
             }
         }
         let increases = agents.into_iter().filter_map(|((instance, _), snapshots)| {
-            Some((instance, Agent::increases(&Vec::from_iter(snapshots.into_values()))?))
+            Some((instance, Agent::increases(&snapshots.into_values().collect::<Vec<_>>())?))
         });
         self.queried.extend(increases.collect::<BTreeMap<_, _>>().into_values());
         Ok(())

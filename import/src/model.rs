@@ -149,7 +149,8 @@ impl Survey {
         checked(&draft)?;
         let instances =
             |name: &String| (plain(name), topology.count(|kind| kind.services.contains(name)));
-        let datacenters = BTreeSet::from_iter(topology.groups.keys().map(|k| k.datacenter.clone()));
+        let datacenters: BTreeSet<_> =
+            topology.groups.keys().map(|k| k.datacenter.clone()).collect();
         Ok(Model {
             scenario: draft.text(),
             software,
@@ -233,7 +234,7 @@ impl Survey {
 
     /// Imports the settings of one pool, if any input has settings.
     fn imported(&self, pool: Pool) -> Result<Option<Imported>, Error> {
-        let files = Vec::from_iter(self.configs.iter().map(|(name, text)| File { name, text }));
+        let files: Vec<_> = self.configs.iter().map(|(name, text)| File { name, text }).collect();
         let product = self.inventory.product.as_ref().map(|(product, _)| *product);
         let imported = (!files.is_empty()).then(|| config_files::import(&files, product, pool));
         imported.transpose().map_err(Error::Invalid)
@@ -322,7 +323,8 @@ impl Survey {
         settings: &mut Vec<Setting>,
     ) -> Option<String> {
         let inventory = &self.inventory;
-        let mut all = Vec::from_iter(inventory.members.values().filter_map(|m| m.release.clone()));
+        let mut all: Vec<_> =
+            inventory.members.values().filter_map(|m| m.release.clone()).collect();
         if all.is_empty() {
             all.extend(self.metrics.releases.iter().chain(&inventory.release).cloned());
         }

@@ -196,7 +196,8 @@ impl Draft<'_> {
 
     /// Writes the settings of one section, after its title. Returns whether there are any.
     fn write_section(&self, out: &mut String, section: &str, title: Option<&str>) -> bool {
-        let own = Vec::from_iter(self.settings.iter().filter(|setting| setting.section == section));
+        let own: Vec<_> =
+            self.settings.iter().filter(|setting| setting.section == section).collect();
         out.extend(title.filter(|_| !own.is_empty()).map(|title| format!("{title}\n")));
         let indent = "  ".repeat(section.split('.').count());
         for Setting { name, value, source, .. } in &own {

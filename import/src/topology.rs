@@ -44,9 +44,13 @@ impl Topology {
         let local = local.unwrap_or_default();
         let nodes = nodes(inventory, product, &local, warnings);
 
-        let mut services = Vec::from_iter(inventory.services.iter().filter(|(name, service)| {
-            !service.nodes.is_empty() && *name != "consul" && !name.ends_with("-sidecar-proxy")
-        }));
+        let mut services: Vec<_> = inventory
+            .services
+            .iter()
+            .filter(|(name, service)| {
+                !service.nodes.is_empty() && *name != "consul" && !name.ends_with("-sidecar-proxy")
+            })
+            .collect();
         services.sort_by_key(|(_, service)| std::cmp::Reverse(service.nodes.len()));
         let mut groups = BTreeMap::new();
         for (id, is_server) in nodes {
@@ -144,7 +148,9 @@ impl Topology {
     /// Returns the one-way latency between each pair of datacenters.
     pub fn wan_latencies(&self, inventory: &Inventory) -> Vec<([String; 2], Nanos)> {
         let is_used = |name: &String| self.groups.keys().any(|kind| kind.datacenter == *name);
-        between(&Vec::from_iter(inventory.wan_coordinates.iter().filter(|(name, _)| is_used(name))))
+        between(
+            &inventory.wan_coordinates.iter().filter(|(name, _)| is_used(name)).collect::<Vec<_>>(),
+        )
     }
 }
 
@@ -174,7 +180,7 @@ fn nodes(
     let is_new = |id: &NodeId| !inventory.members.contains_key(id);
     if product == Product::Consul {
         // A list of Raft peers does not name its datacenter.
-        let names = BTreeSet::from_iter(inventory.members.keys().map(|id| &id.1));
+        let names: BTreeSet<_> = inventory.members.keys().map(|id| &id.1).collect();
         let peers = inventory.peers.iter().filter(|name| !names.contains(name));
         nodes.extend(peers.map(|name| ((local.to_owned(), name.clone()), true)));
     }

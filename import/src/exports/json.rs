@@ -71,13 +71,13 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
         }
     } else if has(&["ServerName", "Members"]) {
         inventory.datacenter = value["ServerRegion"].as_str().map(str::to_owned);
-        add_members(survey, name, list(&value["Members"]).iter().map(member).collect())?;
+        add_members(survey, name, list(&value["Members"]).iter().map(member))?;
     } else if value["members"].is_array() {
         let rows = list(&value["members"]).iter().map(|member| {
             let tag = |key: &str| member["tags"][key].as_str();
             Row::of_tags(text(&member["name"]), text(&member["status"]), tag)
         });
-        add_members(survey, name, rows.collect())?;
+        add_members(survey, name, rows)?;
     } else if has(&["cluster", "versionInfo"]) || has(&["peers", "status"]) {
         let cluster = value.get("cluster").unwrap_or(value);
         if cluster["status"] == "disabled" {
@@ -90,7 +90,7 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
             release,
             ..Row::default()
         });
-        add_members(survey, name, peers.map(|row| (Product::Alertmanager, row)).collect())?;
+        add_members(survey, name, peers.map(|row| (Product::Alertmanager, row)))?;
     } else if has(&["SortedMembers"]) {
         inventory.identify(Product::Dskit, name)?;
         inventory.size = Some((list(&value["SortedMembers"]).len() as u32, name.to_owned()));
@@ -102,9 +102,9 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
             let status = if shard["state"] == "UNHEALTHY" { "failed" } else { "alive" };
             (Product::Dskit, Row { name: id, status, is_server: true, ..Row::default() })
         });
-        let rows = rows.collect();
+        let rows: Vec<_> = rows.collect();
         inventory.cite(Topic::Zones, name);
-        add_members(survey, name, rows)?;
+        add_members(survey, name, rows.into_iter())?;
         // The ring lacks the members that only gossip.
         survey.inventory.listed.clear();
     } else if value["data"]["application"] == "Grafana Mimir" {
@@ -119,7 +119,7 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
     } else {
         // `/v1/agent/checks` has the items of a list under their IDs.
         let items = value.as_object().into_iter().flat_map(|object| object.values().cloned());
-        let checks = Vec::from_iter(items.filter(|item| item.get("CheckID").is_some()));
+        let checks: Vec<_> = items.filter(|item| item.get("CheckID").is_some()).collect();
         return Ok(!checks.is_empty() && read_list(survey, name, &checks)?);
     }
     Ok(true)
@@ -131,13 +131,13 @@ fn read_list(survey: &mut Survey, name: &str, items: &[Value]) -> Result<bool, S
     };
     let has = |keys: &[&str]| keys.iter().all(|key| first.get(key).is_some());
     if has(&["Name", "Addr", "Tags"]) {
-        add_members(survey, name, items.iter().map(member).collect())?;
+        add_members(survey, name, items.iter().map(member))?;
         return Ok(true);
     } else if has(&["SchedulingEligibility"]) {
         let rows = items.iter().map(|node| {
             nomad_client(text(&node["ID"]), text(&node["Status"]), node["Version"].as_str())
         });
-        add_members(survey, name, rows.collect())?;
+        add_members(survey, name, rows)?;
         return Ok(true);
     }
     let read: fn(&mut Survey, &str, &Value) = if has(&["Node", "CheckID"]) {
@@ -147,7 +147,9 @@ fn read_list(survey: &mut Survey, name: &str, items: &[Value]) -> Result<bool, S
             let mut instance = item["Node"].as_object().cloned().unwrap_or_default();
             instance.insert("ServiceName".to_owned(), item["Service"]["Service"].clone());
             catalog_node(survey, name, &instance.into());
-            list(&item["Checks"]).iter().for_each(|item| check(survey, name, item));
+            for item in list(&item["Checks"]) {
+                check(survey, name, item);
+            }
         }
     } else if has(&["Node", "Address"]) {
         catalog_node

@@ -78,11 +78,12 @@ impl<'a> Row<'a> {
 }
 
 /// Records a member list.
-fn add_members(
+fn add_members<'a>(
     survey: &mut Survey,
     source: &str,
-    rows: Vec<(Product, Row<'_>)>,
+    rows: impl Iterator<Item = (Product, Row<'a>)>,
 ) -> Result<(), String> {
+    let rows: Vec<_> = rows.collect();
     let Some(&(product, _)) = rows.first() else {
         return Err("the member list is empty; ACLs may hide the nodes".to_owned());
     };

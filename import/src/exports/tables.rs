@@ -24,14 +24,14 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
         && STATUSES.contains(&status)
     {
         let rows = table(lines, &["Name", "Address", "Status", "Tags"], "Status")?;
-        add_members(survey, name, rows.iter().map(|row| tagged(row, "Name")).collect())?;
+        add_members(survey, name, rows.iter().map(|row| tagged(row, "Name")))?;
         return Ok(true);
     }
     lines.next();
     match head[..] {
         ["Node", "Address", "Status", "Tags"] => {
             let rows = table(lines, &head, "Tags")?;
-            add_members(survey, name, rows.iter().map(|row| tagged(row, "Node")).collect())?;
+            add_members(survey, name, rows.iter().map(|row| tagged(row, "Node")))?;
         }
         ["Node", "Address", "Status", "Type", "Build", "Protocol", "DC", ..] => {
             // Members that are not Consul agents have the type `unknown` and no other columns.
@@ -41,7 +41,7 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
                 let (name, status, datacenter) = (row["Node"], row["Status"], row["DC"]);
                 (Product::Consul, Row { name, status, datacenter, is_server, release })
             });
-            add_members(survey, name, rows.collect())?;
+            add_members(survey, name, rows)?;
         }
         ["Name", "Address", "Port", "Status", ..]
             if head.contains(&"Build") && head.contains(&"Region") =>
@@ -52,12 +52,12 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
                 let release = Some(row["Build"]);
                 (Product::Nomad, Row { name, status, datacenter, is_server: true, release })
             });
-            add_members(survey, name, rows.collect())?;
+            add_members(survey, name, rows)?;
         }
         ["ID", .., "Eligibility", "Status"] => {
             let rows = table(lines, &head, "Status")?;
             let rows = rows.iter().map(|row| nomad_client(row["ID"], row["Status"], None));
-            add_members(survey, name, rows.collect())?;
+            add_members(survey, name, rows)?;
         }
         ["Node", "ID", "Address", "State", "Voter", ..] => {
             let rows = table(lines, &head, "Voter")?;
@@ -73,7 +73,7 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
                     Row { name: row["Name"], status: "alive", ..Row::default() },
                 )
             });
-            add_members(survey, name, rows.collect())?;
+            add_members(survey, name, rows)?;
         }
         // The output of `serf version`, `consul version` or `nomad version`.
         [version] | ["Serf" | "Consul" | "Nomad", version, ..]

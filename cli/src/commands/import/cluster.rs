@@ -100,7 +100,7 @@ fn read_directory(survey: &mut Survey, directory: &Path) -> Result<(), Failure> 
         let is_valid = || config_files::import(&[File { name, text }], None, Pool::Lan).is_ok();
         candidates.contains(path)
             && product::guess_product(path).is_some()
-            && (!name.ends_with(".json") || is_valid())
+            && (path.extension().is_none_or(|extension| extension != "json") || is_valid())
     };
     for path in &paths {
         match read_file(survey, path) {
@@ -189,7 +189,7 @@ fn number(value: f64) -> String {
 
 fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) -> String {
     let mut page = TextPage::new(screen.width, screen.color);
-    let release = model.release.iter().map(|release| format!(" {release}")).collect::<String>();
+    let release = model.release.as_ref().map(|release| format!(" {release}")).unwrap_or_default();
     let services = model.services.keys().cloned().collect::<Vec<_>>().join(", ");
     let covered = model.estimates.as_ref().filter(|all| all.agents > 0).map(|all| {
         let time = brief(all.seconds.round() * 1e9, Unit::Nanoseconds);
@@ -228,7 +228,7 @@ fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) 
         &["Per agent", ">observed", ">simulated", ""],
         model.comparisons.iter().map(row),
     ));
-    let mut causes = Vec::from_iter(model.comparisons.iter().filter_map(cause));
+    let mut causes: Vec<_> = model.comparisons.iter().filter_map(cause).collect();
     let differing = causes.len();
     causes.dedup();
     for cause in causes {

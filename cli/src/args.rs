@@ -88,7 +88,7 @@ pub enum Command {
     Schema,
     /// Calculate timeouts, limits and idle load from settings
     Formulas(commands::formulas::Args),
-    /// Convert a product's configuration to a scenario
+    /// Create a scenario from a cluster or its configuration
     Import(commands::import::Args),
     /// Write settings in a product's configuration format
     Export(commands::export::Args),

@@ -118,8 +118,15 @@ impl Imported {
     }
 
     /// Returns the other keys of `cluster`, with their values as YAML.
-    pub fn cluster_keys(&self) -> impl Iterator<Item = (&str, String)> {
-        self.cluster.iter().map(|(key, value)| (key.as_str(), scalar(key, value)))
+    pub fn cluster_keys(&self) -> impl Iterator<Item = (&str, String, Origin)> {
+        self.cluster.iter().map(|(key, value)| {
+            let place = self.places.iter().find(|(name, _)| name == key);
+            let origin = place.map_or(Origin::Product, |(_, at)| Origin::File {
+                file: at.source.clone(),
+                line: at.line,
+            });
+            (key.as_str(), scalar(key, value), origin)
+        })
     }
 
     /// Returns the number of servers, or `None` if the files describe none.

@@ -399,13 +399,12 @@ impl Survey {
         };
         let mut all: Vec<_> =
             lan.preset_overrides().filter(is_general).map(|s| own("cluster.config", s)).collect();
-        let first = self.configs.first().map_or("", |(name, _)| name.as_str());
         let has_release = self.inventory.release.is_some()
             || !self.metrics.releases.is_empty()
             || self.inventory.members.values().any(|member| member.release.is_some());
-        for (key, value) in lan.cluster_keys().filter(|(key, _)| *key != "release" || !has_release)
-        {
-            all.push(Setting::new("cluster", key, &value, first));
+        for (key, value, origin) in lan.cluster_keys() {
+            let setting = Setting::new("cluster", key, &value, &self.source(&origin));
+            all.extend((key != "release" || !has_release).then_some(setting));
         }
         let section = format!("cluster.{}", lan.product);
         for setting in lan.servers.iter().filter(|s| !matches!(s.name, "servers" | "version")) {

@@ -258,7 +258,7 @@ fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) 
     match &args.out {
         Some(out) => {
             page.paragraph(0, style::NONE, &format!("Scenario: {}", out.display()));
-            page.next(&["wavetank".to_owned(), "tune".to_owned(), folder::scenario_path(out)]);
+            page.next(&["wavetank".to_owned(), "tune".to_owned(), out.display().to_string()]);
         }
         None => page.line("Add -o prod.yaml to write the scenario."),
     }

@@ -19,9 +19,9 @@ use crate::{
     screen::{Screen, pretty_json},
 };
 
-/// Create a scenario from a running cluster or its configuration
+/// Create a scenario from a cluster or its configuration
 #[derive(clap::Args, Debug)]
-#[command(after_long_help = "\
+#[command(after_help = "\
 Inputs are recognized by their content and can be mixed. Only GET requests are
 made, and secrets are never written or shown. Without an input, the address is
 CONSUL_HTTP_ADDR. The Consul CLI's variables for tokens and TLS apply.
@@ -48,7 +48,7 @@ Examples:
   wavetank import /etc/consul.d --pool wan
   wavetank import --flags '--cluster.probe-interval=2s' --product alertmanager")]
 pub struct Args {
-    /// Addresses, exports, configuration files, directories, or `-` for stdin
+    /// Address, export, config file, directory or `-`
     #[arg(value_name = "INPUT")]
     files: Vec<PathBuf>,
     /// Estimate packet loss and churn from this Prometheus

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use wavetank::{
     Plan, Scenario, Slot,
-    config_files::{File, Imported, Product, refuse_foreign},
+    config_files::{File, IMPORT_HINT, Imported, Product, refuse_foreign},
     operator::slot_of,
     scenarios::{
         default_text,
@@ -113,6 +113,7 @@ pub fn scenario(argument: &str, screen: &Screen) -> Result<Scenario, Failure> {
         let stem = path.file_stem().and_then(|s| s.to_str()).unwrap_or(argument);
         let hint = match library::get(stem) {
             Some(builtin) => format!("did you mean the built-in scenario `{}`?", builtin.name),
+            None if argument.contains("://") => IMPORT_HINT.to_owned(),
             None => "create a scenario with `wavetank init`".to_owned(),
         };
         return Err(Failure::Usage(format!("file `{argument}` not found; {hint}")));

@@ -327,7 +327,7 @@ pub fn cluster_size(imported: &Imported, nodes: Option<u32>, screen: &Screen) ->
 /// Prints only the warnings about unknown and unread settings.
 pub fn warn_of_unread(imported: &Imported, screen: &Screen) {
     for note in &imported.notes {
-        if matches!(note.kind, NoteKind::Unknown | NoteKind::UnreadSource) {
+        if note.kind.is_warning() {
             screen.warning(&note.to_string());
         }
     }

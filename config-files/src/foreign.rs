@@ -25,7 +25,7 @@ const RESPONSES: [(&str, &str, &str); 12] = [
     ("Node Address", "a list of catalog nodes", IMPORT_HINT),
     ("Node Coord", "a list of network coordinates", IMPORT_HINT),
     ("Node CheckID", "a list of health checks", IMPORT_HINT),
-    ("Node Services", "a catalog entry", IMPORT_HINT),
+    ("Node Services", "a catalog entry", CONFIG_HINT),
     ("Servers Index", "a list of Raft peers", IMPORT_HINT),
     ("Gauges Counters", "a metrics snapshot", IMPORT_HINT),
     ("status data", "a Prometheus API response", IMPORT_HINT),
@@ -38,18 +38,18 @@ const RESPONSES: [(&str, &str, &str); 12] = [
 ///
 /// Returns an error that says what the first such file contains.
 pub fn refuse_foreign(files: &[File<'_>]) -> Result<(), Problems> {
-    let is_empty = |file: &File<'_>| file.text.trim_start_matches('\u{feff}').trim().is_empty();
-    let all_empty = files.iter().all(is_empty);
     for (index, file) in files.iter().enumerate() {
-        let empty = ("empty", "to simulate a product's defaults, use `--preset`");
-        let Some((what, help)) = all_empty.then_some(empty).or_else(|| kind(files, index)) else {
-            continue;
-        };
+        let Some((what, help)) = kind(files, index) else { continue };
         let message = format!("expected a configuration, but the file is {what}");
         // The content is not quoted, because it may be binary or hold secrets in any form.
         return Err(problem(&[File { text: "", ..*file }], span(0, 0..0), message, help));
     }
     Ok(())
+}
+
+/// Returns whether an import failed because a file is not a configuration at all.
+pub fn is_foreign(problems: &Problems) -> bool {
+    problems.0.iter().any(|one| matches!(one.help.as_deref(), Some(CONFIG_HINT | IMPORT_HINT)))
 }
 
 /// Returns a description of a file that is not a configuration, and help.

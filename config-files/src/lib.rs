@@ -48,7 +48,7 @@ use wavetank_applications::Config;
 use wavetank_scenarios::{Problems, presets};
 
 pub use export::{ExportOptions, Form, OnInexpressible};
-pub use foreign::{IMPORT_HINT, refuse_foreign};
+pub use foreign::{IMPORT_HINT, is_foreign, refuse_foreign};
 pub use guess::{Guess, guess};
 pub use model::{
     Exported, File, Imported, Inexpressible, Note, NoteKind, Origin, Pool, Product, Service,

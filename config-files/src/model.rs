@@ -272,3 +272,10 @@ pub struct Inexpressible {
     /// The reason, and a workaround if there is one.
     pub why: String,
 }
+
+impl NoteKind {
+    /// Returns whether the simulation may differ from the product because of such a note.
+    pub const fn is_warning(self) -> bool {
+        matches!(self, Self::Unknown | Self::UnreadSource)
+    }
+}

@@ -38,6 +38,11 @@ impl Imported {
         self.scenario_within(nodes, [loss, latency], Nanos::MAX)
     }
 
+    /// Returns whether dskit's ring replicates across zones.
+    pub fn is_zone_aware(&self) -> bool {
+        self.settings.iter().any(|s| s.name == "zone_awareness_enabled" && s.value == "true")
+    }
+
     /// Like [`Self::scenario`], but compresses the timeline if it would last longer than `limit`.
     /// A service fails only if there is time for it to recover.
     pub fn scenario_within(&self, nodes: u32, network: [Option<&str>; 2], limit: Nanos) -> String {

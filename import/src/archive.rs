@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use flate2::read::MultiGzDecoder;
 use wavetank::Error;
 
-use crate::{MAX_INPUT_BYTES, Survey};
+use crate::{MAX_INPUT_BYTES, Survey, cannot_import};
 
 /// The maximum size of an archive after decompression, including the files that are skipped.
 const MAX_ARCHIVE_BYTES: u64 = 2 << 30;
@@ -25,7 +25,7 @@ impl Survey {
     ///
     /// Returns an error if the archive is damaged, too large, or was not written by `consul debug`.
     pub fn read_archive(&mut self, name: &str, compressed: impl Read) -> Result<(), Error> {
-        let refuse = |why: &str| Error::Usage(format!("cannot import {name}: {why}"));
+        let refuse = |why: &str| cannot_import(name, why);
         let files = files(compressed).map_err(|error| match error.kind() {
             io::ErrorKind::FileTooLarge => {
                 refuse("the archive is too large; capture less with `consul debug -duration 5m`")

@@ -15,8 +15,6 @@ const TOLERANCE: f64 = 0.25;
 const BUDGET: f64 = 3.0;
 /// The length of a run in seconds.
 const DURATION: f64 = 600.0;
-/// The approximate size of a ping and its ack, in bytes.
-const PROBE_BYTES: f64 = 200.0;
 
 /// The unit of a [`Comparison`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,7 +119,7 @@ impl Metric {
         let Self(label, quantity, causes) = *self;
         let excess = (observed - simulated).abs() - TOLERANCE * observed.max(simulated);
         let agreement = match excess {
-            _ if excess <= noise / 2.0 => Agreement::Agrees,
+            _ if excess <= noise / 4.0 => Agreement::Agrees,
             _ if excess <= 3.0 * noise => Agreement::Inconclusive,
             _ => Agreement::Differs(causes[usize::from(observed > simulated)]),
         };
@@ -133,17 +131,17 @@ impl Metric {
 pub fn compare(
     scenario: &str,
     observed: &Observed<'_>,
-    loss: Option<&Estimate>,
+    loss: &Estimate,
 ) -> Result<Vec<Comparison>, Error> {
     let scenario = Scenario::raw("the imported scenario", scenario);
     let plan = scenario.check()?.plan;
-    // Servers and repeated events are not in the estimate.
-    let extra = f64::from(plan.cluster.slots()) * DURATION / 1e5;
+    // Servers and repeated events are not in the estimate. They cost about 10us per node-second.
+    let extra = f64::from(plan.cluster.slots()) * DURATION * 10e-6;
     let seeds = ((BUDGET / (estimate_time(&plan).as_secs_f64() + extra)) as u64).clamp(1, 20);
     let report = scenario.set("seeds", seeds).run()?;
     let rate = |name: &str| report.metric(name).rate();
 
-    let agents = observed.cleanest();
+    let agents = observed.lan_only_agents();
     // Counters that include the WAN pool cover more time in LAN terms.
     let hours = agents.iter().map(|a| observed.seconds(a) / observed.lan_share(a) / 3600.0);
     let hours: f64 = hours.sum();
@@ -156,23 +154,22 @@ pub fn compare(
     };
     let fitted = |row| Comparison { agreement: Agreement::Fitted, ..row };
 
-    // Every suspicion causes a burst of gossip, so the traffic beyond the probes varies.
+    // The 95% interval of the loss spans four standard deviations.
+    let [low, high] = loss.interval.map(direct_fails);
+    let failed_probes = (high - low) / 4.0;
+
+    // A failed probe costs about five more, because of the indirect probes.
     let bandwidth = [per_hour(UdpSent), rate("bytes.sent")].map(|bytes| bytes / 3600.0);
-    let gossip = bandwidth[0].max(bandwidth[1]) - PROBE_BYTES * per_hour(Probes) / 3600.0;
-    let bursts = (per_hour(Suspicions) * periods[0]).max(1.0);
-    let bandwidth = BANDWIDTH.compare(bandwidth, gossip.max(0.0) / bursts.sqrt() / 3.0);
+    let bandwidth = BANDWIDTH.compare(bandwidth, 5.0 * failed_probes * bandwidth[1]);
 
     let simulated = (rate("memberlist.tcp.accept") - rate("memberlist.tcp.connect")).max(0.0);
     let counting = (per_hour(Accepts).max(simulated) / hours).sqrt();
-    // The simulated value is only as certain as the loss.
-    let [low, high] = loss.map_or([0.0; 2], |loss| loss.interval.map(direct_fails));
-    let noise = counting.hypot((high - low) / 4.0 * per_hour(Probes));
+    let noise = counting.hypot(failed_probes * per_hour(Probes));
     let pings = PINGS.compare([fallback_pings(&agents) / hours, simulated], noise);
 
-    let is_from_pings = loss.is_some_and(|loss| loss.metrics.contains(&Accepts.name()));
-    let lost = rate("packets.lost") / rate("packets.sent");
-    let loss = loss.filter(|_| !is_from_pings).map(|loss| LOSS.compare([loss.value, lost], 0.0));
-    let mut rows = Vec::from_iter(loss.map(fitted));
+    let is_from_pings = loss.metrics.contains(&Accepts.name());
+    let lost = LOSS.compare([loss.value, rate("packets.lost") / rate("packets.sent")], 0.0);
+    let mut rows = Vec::from_iter((!is_from_pings).then(|| fitted(lost)));
     rows.extend([
         bandwidth,
         PROBES.compare([per_hour(Probes), rate("probes.sent")], 0.0),

@@ -12,7 +12,7 @@ use crate::metrics::{
 };
 
 /// The number of probes below which even a run without a single timeout cannot rule out 2% loss.
-const MIN_PROBES: f64 = 100.0;
+pub const MIN_PROBES: f64 = 100.0;
 
 /// An estimate with its 95% confidence interval.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,6 +50,8 @@ pub struct Observed<'a> {
     /// The number of members of the LAN pool.
     pub members: u32,
     pub lan: &'a Config,
+    /// Whether an input states the settings. Otherwise, `lan` has the defaults.
+    pub has_settings: bool,
     /// The settings of the servers' second pool, if the product has one.
     pub wan: Option<&'a Config>,
 }
@@ -75,10 +77,16 @@ impl Observed<'_> {
     }
 
     /// Returns the agents whose counters cover only the LAN pool, or all agents if there is none.
-    pub fn cleanest(&self) -> Vec<&Agent> {
+    pub fn lan_only_agents(&self) -> Vec<&Agent> {
         let is_clean = |agent: &&Agent| self.mixed_with(agent).is_none();
         let has_clean = self.agents.iter().any(|agent| is_clean(&agent));
         self.agents.iter().filter(|agent| is_clean(agent) == has_clean).collect()
+    }
+
+    /// Returns the number of agents that ran for more than half of the period.
+    pub fn concurrent(&self) -> usize {
+        let longest = self.agents.iter().map(|agent| self.seconds(agent)).fold(0.0, f64::max);
+        self.agents.iter().filter(|agent| self.seconds(agent) > longest / 2.0).count()
     }
 
     /// Estimates everything. `has_all` says whether the metrics cover every member of the pool.
@@ -99,32 +107,37 @@ impl Observed<'_> {
     /// Estimates how often an event occurs. Every agent sees every event, so the result is that of
     /// the median agent among those that ran for most of the period.
     fn rate(&self, counter: Counter) -> Option<Estimate> {
-        let mut agents = self.cleanest();
+        let mut agents = self.lan_only_agents();
         let longest = agents.iter().map(|agent| self.seconds(agent)).fold(0.0, f64::max);
         agents.retain(|agent| self.seconds(agent) >= 0.9 * longest && agent[Probes] >= MIN_PROBES);
         agents.retain(|agent| !agent.is_since_start || counter != Counter::Joins);
         agents.sort_by(|a, b| a[counter].total_cmp(&b[counter]));
         let agent = agents.get(agents.len() / 2)?;
-        let (hours, (low, high)) = (self.seconds(agent) / 3600.0, counted(agent[counter]));
+        let (hours, (low, high)) = (self.seconds(agent) / 3600.0, count_interval(agent[counter]));
         let interval = [low / hours, high / hours];
         Some(Estimate { value: agent[counter] / hours, interval, metrics: vec![counter.name()] })
     }
 
     fn loss(&self, has_all: bool) -> Option<Estimate> {
-        let agents = self.cleanest();
+        let agents = self.lan_only_agents();
         if sum(&agents, Probes) < MIN_PROBES {
             return None;
         }
         // Stalled nodes delay probes but lose no bytes, so the bytes are the better measure.
         let by_bytes = has_all.then(|| self.loss_from_bytes()).flatten();
-        let by_time = self.loss_from_probe_time(&agents);
+        // The time depends on `probe_timeout`. Other settings show in the ratio of probes to rounds.
+        let seconds: f64 = agents.iter().map(|a| self.seconds(a) / self.lan_share(a)).sum();
+        let pace = sum(&agents, Probes) * self.lan.probe_interval as f64 / 1e9 / seconds;
+        let is_timed = self.has_settings && (0.8..1.1).contains(&pace);
+        let by_time = self.loss_from_probe_time(&agents).filter(|_| is_timed);
         // The bytes also include those sent to nodes that are down, which the probes contradict.
         let limit =
             by_time.as_ref().map_or(1.0, |found| found.interval[1] * self.dilution(&agents));
         let by_bytes = by_bytes.filter(|found| found.interval[0] <= limit);
         // A timeout in the WAN pool is longer, so the time of mixed probes is only an upper limit.
         let is_mixed = self.mixed_with(agents[0]).is_some();
-        by_bytes.or(if is_mixed { Some(self.loss_from_pings(&agents, limit)) } else { by_time })
+        let by_time = by_time.filter(|_| !is_mixed);
+        by_bytes.or(by_time).or_else(|| Some(self.loss_from_pings(&agents, limit)))
     }
 
     /// Returns the factor by which the LAN pool's loss is higher if the WAN pool loses nothing.
@@ -165,8 +178,8 @@ impl Observed<'_> {
             let all_fail: f64 = (0..self.lan.indirect_checks).map(|_| indirect_fails).product();
             direct_fails(loss) * (1.0 + all_fail * (interval / timeout - 1.0).max(0.0))
         };
-        let loss = |timeouts: f64| {
-            if timeouts > 0.0 { invert(timeouts / probes, 0.0, 1.0, mean_cost) } else { 0.0 }
+        let loss = |count: f64| {
+            if count > 0.0 { invert(count / probes, 0.0, 1.0, mean_cost) } else { 0.0 }
         };
         // Successful probes take a round trip. Their mean is between zero and a few medians.
         let rtts = agents.iter().filter_map(|agent| agent.rtt);
@@ -174,10 +187,13 @@ impl Observed<'_> {
         // Until a node that is down is declared dead, about one member at a time waits for it.
         let detection = suspicion_limits(self.lan, self.members).min as f64 + 2.0 * interval;
         let waits = sum(agents, Counter::Failures) * detection / 1e6 / f64::from(self.members);
-        let less = |times: f64| in_timeouts(millis - times * (rtt.max(0.5) * probes + waits));
+        let timeouts = |times: f64| in_timeouts(millis - times * (rtt.max(0.5) * probes + waits));
         (millis > 0.0).then(|| Estimate {
-            value: loss(less(1.0)),
-            interval: [loss(counted(less(4.0)).0), loss(counted(less(0.0)).1)],
+            value: loss(timeouts(1.0)),
+            interval: [
+                loss(count_interval(timeouts(4.0)).0),
+                loss(count_interval(timeouts(0.0)).1),
+            ],
             metrics: vec![ProbeMillis.name(), Probes.name()],
         })
     }
@@ -186,7 +202,7 @@ impl Observed<'_> {
     fn loss_from_pings(&self, agents: &[&Agent], limit: f64) -> Estimate {
         let [accepts, syncs, probes] = [Accepts, Connects, Probes].map(|c| sum(agents, c));
         let loss = |pings: f64| (1.0 - (1.0 - (pings / probes).clamp(0.0, 1.0)).sqrt()).min(limit);
-        let (pings, (low, high)) = (fallback_pings(agents), counted(accepts.max(syncs)));
+        let (pings, (low, high)) = (fallback_pings(agents), count_interval(accepts.max(syncs)));
         Estimate {
             value: loss(pings),
             interval: [loss(pings + low - accepts), loss((high - syncs) * self.dilution(agents))],
@@ -208,7 +224,7 @@ pub fn direct_fails(loss: f64) -> f64 {
 }
 
 /// Returns the 95% confidence interval of a count.
-fn counted(count: f64) -> (f64, f64) {
+fn count_interval(count: f64) -> (f64, f64) {
     (poisson::interval(count.floor() as u64).0, poisson::interval(count.ceil() as u64).1)
 }
 

@@ -6,6 +6,7 @@
 use std::{env, fs, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use percent_encoding::percent_decode_str;
 use ureq::{
     Agent,
     config::Config,
@@ -88,7 +89,8 @@ impl Client {
         let address = format!("{scheme}://{host}{path}");
 
         let consul = |name| variable(name).filter(|_| is_consul);
-        let user = Some(user.to_owned()).filter(|user| !user.is_empty());
+        let user = percent_decode_str(user).decode_utf8_lossy().into_owned();
+        let user = Some(user).filter(|user| !user.is_empty());
         let user = user.or_else(|| consul("CONSUL_HTTP_AUTH")).map(|user| {
             let pair = if user.contains(':') { user } else { user + ":" };
             ("Authorization", format!("Basic {}", STANDARD.encode(pair)))

@@ -26,8 +26,10 @@ pub struct Member {
 pub struct Service {
     /// The names of the nodes with an instance.
     pub nodes: BTreeSet<String>,
-    /// The health check in scenario syntax, and whether its timing is known.
-    pub check: Option<(String, bool)>,
+    /// The health check in scenario syntax.
+    pub check: Option<String>,
+    /// Whether the catalog states the check's timing.
+    pub has_timing: bool,
 }
 
 /// A Vivaldi network coordinate (Serf's `coordinate.Coordinate`), in seconds.
@@ -79,7 +81,13 @@ pub struct Inventory {
     pub zones: BTreeMap<NodeId, String>,
     /// The nodes whose `serfHealth` check is critical.
     pub down: BTreeSet<String>,
-    /// The servers in the Raft configuration.
+    /// The nodes whose `serfHealth` check passes.
+    pub up: BTreeSet<String>,
+    /// The keys in the nodes' metadata.
+    pub meta_keys: BTreeSet<String>,
+    /// The servers in the Raft configuration that have no vote.
+    pub non_voters: BTreeSet<String>,
+    /// The voters in the Raft configuration.
     pub peers: BTreeSet<String>,
     /// The number of live nodes in the local datacenter.
     pub size: Sourced<u32>,
@@ -109,6 +117,12 @@ impl Inventory {
             (known, _) if *known == software => Ok(()),
             (known, other) => Err(mismatch(software.name(), known.name(), other == source, other)),
         }
+    }
+
+    /// Records a server in the Raft configuration.
+    pub fn add_peer(&mut self, name: &str, is_voter: bool, source: &str) {
+        if is_voter { &mut self.peers } else { &mut self.non_voters }.insert(name.to_owned());
+        self.cite(Topic::Catalog, source);
     }
 
     /// Records the source of a topic.

@@ -22,6 +22,7 @@ mod live;
 mod metrics;
 mod model;
 mod scenario;
+mod settings;
 mod topology;
 
 use wavetank::Error;
@@ -30,7 +31,8 @@ pub use archive::is_archive;
 pub use check::{Agreement, Comparison, Quantity};
 pub use estimate::{Estimate, Estimates};
 pub use live::{Prometheus, consul_address, is_address};
-pub use model::{Model, Options, Setting};
+pub use model::{Model, Options};
+pub use settings::Setting;
 
 /// The maximum size of one export or response, in bytes.
 pub const MAX_INPUT_BYTES: u64 = 128 << 20;
@@ -43,13 +45,20 @@ pub fn percent(fraction: f64) -> String {
     format!("{text}%")
 }
 
+fn cannot_import(name: &str, why: &str) -> Error {
+    Error::Usage(format!("cannot import {name}: {why}"))
+}
+
 /// The facts that the inputs so far state about one cluster.
 #[derive(Debug, Default)]
 pub struct Survey {
-    /// The node metadata key that holds the zone. By default, it is any key that ends in `zone`.
+    /// The node metadata key that holds the zone. By default, it is `zone`, `az` or a key
+    /// such as `availability_zone`.
     pub zone_key: Option<String>,
     /// The name and text of each file with settings. Later files take precedence.
     pub configs: Vec<(String, String)>,
+    /// The live autopilot settings as a configuration. They replace those in all files.
+    autopilot: Option<(String, String)>,
     /// The names of the recognized inputs.
     exports: Vec<String>,
     inventory: inventory::Inventory,
@@ -72,8 +81,7 @@ impl Survey {
     /// than the earlier inputs.
     pub fn read(&mut self, name: &str, text: &str) -> Result<bool, Error> {
         let text = text.trim_start_matches('\u{feff}');
-        let is_export = exports::read(self, name, text)
-            .map_err(|why| Error::Usage(format!("cannot import {name}: {why}")))?;
+        let is_export = exports::read(self, name, text).map_err(|why| cannot_import(name, &why))?;
         self.exports.extend(is_export.then(|| name.to_owned()));
         Ok(is_export)
     }

@@ -9,12 +9,15 @@ use wavetank::{
 };
 
 use crate::{
-    Survey,
+    Survey, cannot_import,
     http::{Client, Response, variable},
     metrics,
 };
 
-/// The requests that follow `/v1/agent/self`: the path, what it provides, and the ACL it needs.
+const SELF: &str = "/v1/agent/self";
+/// The lists that are empty only if ACLs hide them. Older releases filter silently.
+const NEVER_EMPTY: [&str; 3] = ["/v1/agent/members", "/v1/catalog/nodes", "/v1/health/state/any"];
+/// The requests that follow [`SELF`]: the path, what it provides, and the ACL it needs.
 const REQUESTS: [(&str, &str, &str); 9] = [
     ("/v1/agent/members", "members", "node:read"),
     ("/v1/agent/members?wan=1", "other datacenters", "node:read"),
@@ -33,8 +36,15 @@ const SAMPLES: u64 = 20_000;
 
 /// Returns whether an argument is a URL, or a host and a port.
 pub fn is_address(argument: &str) -> bool {
-    let has_port = |(host, port): (&str, &str)| !host.contains('/') && port.parse::<u16>().is_ok();
-    argument.contains("://") || argument.rsplit_once(':').is_some_and(has_port)
+    let has_port = |(_, port): (&str, &str)| port.parse::<u16>().is_ok();
+    let host = authority(argument);
+    argument.contains("://") || host.contains('@') || host.rsplit_once(':').is_some_and(has_port)
+}
+
+/// Returns the part of an address between its scheme and its path.
+fn authority(address: &str) -> &str {
+    let rest = address.split_once("://").map_or(address, |(_, rest)| rest);
+    rest.split(['/', '?']).next().unwrap_or(rest)
 }
 
 /// Returns `CONSUL_HTTP_ADDR`, if it is set.
@@ -53,18 +63,14 @@ pub struct Prometheus<'a> {
     pub window: Nanos,
 }
 
-fn unreachable(address: &str, why: &str) -> Error {
-    Error::Usage(format!("cannot import {address}: {why}"))
-}
-
 /// Returns a client, or an error that does not quote the address, which may contain a password.
 fn client(address: &str, is_consul: bool) -> Result<Client, Error> {
-    Client::new(address, is_consul).map_err(|why| unreachable("the address", &why))
+    Client::new(address, is_consul).map_err(|why| cannot_import("the address", &why))
 }
 
 /// Requests a document without which the import cannot continue.
 fn required(client: &Client, path: &str, query: &[(&str, &str)]) -> Result<String, Error> {
-    let refuse = |why: &str| unreachable(&format!("{}{path}", client.address), why);
+    let refuse = |why: &str| cannot_import(&format!("{}{path}", client.address), why);
     let Response { status, text, .. } = client.get(path, query).map_err(|why| refuse(&why))?;
     let advice = match status {
         200 => return Ok(text),
@@ -74,9 +80,16 @@ fn required(client: &Client, path: &str, query: &[(&str, &str)]) -> Result<Strin
             "permission denied; set CONSUL_HTTP_TOKEN to a token with agent:read, node:read, \
              service:read and operator:read"
         }
-        401 | 403 => "permission denied; add credentials, as in https://user:password@host",
+        401 | 403 => {
+            "permission denied; add credentials, as in https://user:password@host. For Consul, \
+             give the agent's address without a path"
+        }
         300..400 => "redirects are not followed; give the final address",
         400 if text.contains("HTTPS") => "the server expects https://",
+        404 if path.starts_with("/v1/") => {
+            "this is not a Consul agent; give a full URL, such as Alertmanager's /api/v2/status, \
+             or use --prometheus"
+        }
         _ => "check that this is the address of the HTTP API",
     };
     Err(refuse(&format!("HTTP {status}: {advice}")))
@@ -90,16 +103,17 @@ impl Survey {
     ///
     /// Returns an error if the address is unreachable, denies access or returns something unknown.
     pub fn read_address(&mut self, address: &str, needs_metrics: bool) -> Result<(), Error> {
-        let rest = address.split_once("://").map_or(address, |(_, rest)| rest);
-        let path = rest.split_once('/').map_or("", |(_, path)| path.trim_end_matches('/'));
-        let is_agent = path.is_empty() || consul_address().is_some_and(|known| known == address);
-        let client = client(address, is_agent)?;
-        let path = if is_agent { "/v1/agent/self" } else { "" };
-        let name = format!("{}{path}", client.address);
-        if !self.read(&name, &required(&client, path, &[])?)? {
+        let host = authority(address);
+        let path = address.split_once(host).map_or("", |(_, path)| path);
+        let path = path.split('?').next().unwrap_or(path).trim_end_matches('/');
+        let known = consul_address().filter(|known| authority(known) == host);
+        let is_agent = path.is_empty() || known.as_deref() == Some(address);
+        let client = client(address, is_agent || known.is_some())?;
+        let (path, name) = if is_agent { (SELF, SELF) } else { ("", client.address.as_str()) };
+        if !self.read(name, &required(&client, path, &[])?)? {
             let why = "unknown response; give the address of a Consul agent, or the full URL of a \
                        member list or of metrics";
-            return Err(unreachable(&name, why));
+            return Err(cannot_import(&client.address, why));
         }
         if is_agent { self.ask_agent(&client, needs_metrics) } else { Ok(()) }
     }
@@ -142,14 +156,12 @@ impl Survey {
             Ok(Response { status: 200, text, is_filtered }) => {
                 let is_empty = matches!(text.trim(), "[]" | "{}" | "null");
                 if !is_empty && !self.read(path, &text)? && !text.starts_with('{') {
-                    return Err(unreachable(
+                    return Err(cannot_import(
                         &format!("{}{path}", client.address),
                         "unknown response",
                     ));
                 }
-                // Older releases filter silently. These lists are never empty otherwise.
-                let is_hidden = is_empty && matches!(what, "members" | "zones" | "health checks");
-                if !is_filtered && !is_hidden {
+                if !(is_filtered || is_empty && NEVER_EMPTY.contains(&path)) {
                     return Ok(());
                 }
                 let part = if is_empty { "the" } else { "some" };
@@ -158,8 +170,15 @@ impl Survey {
             Ok(Response { status: 401 | 403, .. }) => {
                 format!("ACLs hide the {what}. The token needs {acl}.")
             }
-            Ok(Response { status, .. }) => format!("No {what}: {path} returned HTTP {status}."),
-            Err(why) => format!("No {what}: {why}."),
+            // Consul returns 500 without a leader, or without a path to another datacenter.
+            Ok(Response { status: status @ ..=500, .. }) => {
+                format!("No {what}: {path} returned HTTP {status}.")
+            }
+            Err(why) if query.starts_with("dc=") => format!("No {what}: {why}."),
+            Ok(Response { status, .. }) => {
+                return Err(cannot_import(path, &format!("HTTP {status}; check the proxy")));
+            }
+            Err(why) => return Err(cannot_import(path, &why)),
         };
         self.warn(warning);
         Ok(())
@@ -178,14 +197,20 @@ impl Survey {
         let seconds = from.window.div_ceil(SECOND).max(1);
         let names = metrics::pattern(inventory.product.as_ref().map(|(product, _)| *product));
         let selector = from.selector.trim().trim_start_matches('{').trim_end_matches('}');
+        if !selector.is_empty() && !selector.contains(['"', '\'', '`']) {
+            let why = "--selector needs quoted values, as in --selector 'job=\"consul\"'";
+            return Err(Error::Usage(why.to_owned()));
+        }
         let step = seconds.div_ceil(points);
         // A subquery keeps the metric names and uses the server's clock.
         let query = format!("{{__name__=~\"{names}\",{selector}}}[{seconds}s:{step}s]");
         let text = required(&client, "/api/v1/query", &[("query", &query)])?;
-        if self.read(&client.address, &text)? {
+        if !selector.is_empty() && text.contains("\"result\":[]") {
+            Err(cannot_import(&client.address, "no gossip metrics match --selector"))
+        } else if self.read(&client.address, &text)? {
             Ok(())
         } else {
-            Err(unreachable(&client.address, "the response is not from Prometheus"))
+            Err(cannot_import(&client.address, "the response is not from Prometheus"))
         }
     }
 
@@ -194,8 +219,8 @@ impl Survey {
     /// # Errors
     ///
     /// Returns an error if an input comes from another product.
-    pub fn expect(&mut self, product: Product, source: &str) -> Result<(), Error> {
-        self.inventory.identify(product, source).map_err(|why| unreachable(source, &why))
+    pub fn set_product(&mut self, product: Product, source: &str) -> Result<(), Error> {
+        self.inventory.identify(product, source).map_err(|why| cannot_import(source, &why))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Index,
+    slice::from_ref,
 };
 
 use prometheus_parse::Scrape;
@@ -50,7 +51,7 @@ const NAMES: [&str; 14] = [
 /// The other metrics that [`Reader::sample`] uses, as a regular expression.
 const OTHERS: &str = "memberlist_probeNode|memberlist_node_instances|raft_(rpc|leader)_.*_count|\
     members_clients|members_servers|serf_lan_members|version|build_info|cluster_members|\
-    memberlist_client_cluster_members_count|ring_members";
+    cluster_members_count|ring_members";
 /// The prefixes of each product's metrics.
 const PREFIXES: [(&str, Product, Option<Software>); 7] = [
     ("consul_", Product::Consul, None),
@@ -60,6 +61,26 @@ const PREFIXES: [(&str, Product, Option<Software>); 7] = [
     ("loki_", Product::Dskit, Some(Software::Loki)),
     ("tempo_", Product::Dskit, Some(Software::Tempo)),
     ("memberlist_client_", Product::Dskit, None),
+];
+
+/// The parts of a scrape's path that may name its agent, the most common first.
+const AGENT_NAMES: [fn(&str) -> &str; 5] = [
+    // before/HOST.txt
+    |path| path.rsplit('/').next().unwrap_or(path),
+    // HOST/before.txt
+    |path| path.rsplit_once('/').map_or("", |(directory, _)| directory),
+    // HOST-before.txt
+    |path| {
+        let stem = path.rsplit_once('.').map_or(path, |(stem, _)| stem);
+        stem.rsplit_once(['-', '_', '.']).map_or(stem, |(host, _)| host)
+    },
+    // before-HOST.txt
+    |path| {
+        let file = path.rsplit('/').next().unwrap_or(path);
+        file.split_once(['-', '_', '.']).map_or(file, |(_, host)| host)
+    },
+    // Only the process's start time.
+    |_| "",
 ];
 
 impl Counter {
@@ -75,7 +96,7 @@ pub fn pattern(product: Option<Product>) -> String {
     let prefixes: Vec<&str> = own.map(|row| row.0).collect();
     // Gauges can have the host's name after the prefix.
     format!(
-        "({})(.*_)?({}|{OTHERS}|cluster_members_count)(_total|_instances|_clients|_servers)?",
+        "({})(.*_)?({}|{OTHERS})(_total|_instances|_clients|_servers)?",
         prefixes.join("|"),
         NAMES.join("|")
     )
@@ -106,6 +127,12 @@ impl Index<Counter> for Agent {
 }
 
 impl Agent {
+    /// Returns whether `later` can be a later snapshot of this process.
+    fn precedes(&self, later: &Self) -> bool {
+        use Counter::{ProbeMillis, Probes, UdpReceived, UdpSent};
+        [Probes, ProbeMillis, UdpSent, UdpReceived].iter().all(|&c| self[c] <= later[c])
+    }
+
     /// Returns the increases over a series of snapshots. It skips the periods with a restart, so
     /// the result is the last snapshot if nothing else remains.
     fn increases(snapshots: &[Self]) -> Option<Self> {
@@ -133,7 +160,7 @@ impl Agent {
 pub struct Metrics {
     /// Whether any input has metrics, or was asked for them.
     pub are_given: bool,
-    /// The saved scrapes, each with the name of its file.
+    /// The saved scrapes, each with its path or `instance` label.
     scrapes: Vec<(String, Agent)>,
     /// The increases of the agents in Prometheus.
     queried: Vec<Agent>,
@@ -235,7 +262,10 @@ impl Metrics {
         if !first.starts_with("# HELP ") && !first.starts_with("# TYPE ") && !is_sample(first) {
             return Ok(false);
         }
-        if !text.ends_with('\n') {
+        // The product's metrics are complete if others follow them.
+        let last = text.lines().last().unwrap_or_default();
+        let is_other = ["go_", "process_", "promhttp_"].iter().any(|start| last.starts_with(start));
+        if !text.ends_with('\n') && !is_other {
             return Err("the last line of the scrape is incomplete; save it again".to_owned());
         }
         if !text.lines().any(has_prefix) {
@@ -253,9 +283,8 @@ impl Metrics {
             reader.sample(agent, (&sample.metric, value, true), |key| sample.labels.get(key))?;
         }
         self.are_given = true;
-        let file = source.rsplit('/').next().unwrap_or_default();
         let named =
-            |(instance, agent): (Option<String>, _)| (instance.unwrap_or(file.into()), agent);
+            |(instance, agent): (Option<String>, _)| (instance.unwrap_or(source.into()), agent);
         self.scrapes.extend(agents.into_iter().map(named));
         Ok(true)
     }
@@ -326,23 +355,31 @@ impl Metrics {
         Ok(())
     }
 
+    /// Returns the increases in the saved scrapes. A scrape does not name its agent, so this tries
+    /// each of [`AGENT_NAMES`] and keeps the one that yields the most agents.
+    fn scraped(&self) -> Vec<Agent> {
+        let paired = |name: fn(&str) -> &str| {
+            let mut series: BTreeMap<_, Vec<Agent>> = BTreeMap::new();
+            for (path, agent) in &self.scrapes {
+                series.entry((agent.started, name(path))).or_default().push(agent.clone());
+            }
+            series.retain(|(_, name), snapshots| {
+                snapshots.sort_by(|a, b| a[Counter::Rounds].total_cmp(&b[Counter::Rounds]));
+                let last = name.rsplit('/').next().unwrap_or(name);
+                let is_time = last.starts_with("before") || last.starts_with("after");
+                snapshots.len() > 1 && !is_time && snapshots.is_sorted_by(Agent::precedes)
+            });
+            series.values().filter_map(|snapshots| Agent::increases(snapshots)).collect::<Vec<_>>()
+        };
+        let found = AGENT_NAMES.into_iter().rev().map(paired).max_by_key(Vec::len);
+        let single = || self.scrapes.iter().filter_map(|(_, a)| Agent::increases(from_ref(a)));
+        found.filter(|agents| !agents.is_empty()).unwrap_or_else(|| single().collect())
+    }
+
     /// Returns each agent's increases, from the kind of input that has the most probes. The kinds
     /// may cover the same period, so they are not added up.
     pub fn agents(&self) -> Vec<Agent> {
-        // Scrapes belong to one agent if the process is the same. Agents can start at the same time,
-        // so the file name counts too if it is what the scrapes of an agent have in common.
-        let named: BTreeSet<_> = self.scrapes.iter().map(|(file, a)| (a.started, file)).collect();
-        let is_pair = self.scrapes.len() == 2;
-        let mut series: BTreeMap<_, Vec<Agent>> = BTreeMap::new();
-        for (file, agent) in &self.scrapes {
-            let by_name = named.len() < self.scrapes.len() || agent.started == 0 && !is_pair;
-            series.entry((agent.started, by_name.then_some(file))).or_default().push(agent.clone());
-        }
-        let increases = series.into_values().filter_map(|mut snapshots| {
-            snapshots.sort_by(|a, b| a[Counter::Rounds].total_cmp(&b[Counter::Rounds]));
-            Agent::increases(&snapshots)
-        });
-        let kinds = [increases.collect(), self.queried.clone(), vec![self.intervals.0.clone()]];
+        let kinds = [self.scraped(), self.queried.clone(), vec![self.intervals.0.clone()]];
         let kinds = kinds.map(|mut agents: Vec<Agent>| {
             let has_period = agents.iter().any(|agent| !agent.is_since_start);
             agents.retain(|a| a[Counter::Rounds] > 0.0 && a.is_since_start != has_period);

@@ -4,22 +4,24 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank::{
     Error, Scenario,
-    config_files::{self, File, Imported, NoteKind, Origin, Pool, Product, Service},
-    protocol::time::SECOND,
-    reports::units::{human, plural},
-    scenarios::{Release, Software, presets, write_duration},
+    config_files::{Imported, Pool, Product},
+    reports::units::{brief, human, plural},
+    scenarios::{Software, presets, write_duration},
     sim_core::outcome::Unit,
 };
 
 use crate::{
-    Comparison, Estimate, Estimates, Survey, check,
-    estimate::Observed,
-    inventory::{Topic, most_common},
-    metrics::Counter,
+    Comparison, Estimate, Estimates, Setting, Survey, check,
+    estimate::{MIN_PROBES, Observed},
+    inventory::Topic,
+    metrics::{Agent, Counter},
+    percent,
     scenario::{Draft, plain, scalar},
-    topology::{MAX_SERVICES, Topology},
+    topology::Topology,
 };
 
+/// The number of pairs of zones up to which each gets its own latency.
+const MAX_LINKS: usize = 15;
 /// The number of events per hour from which a 10-minute run should have them.
 const FREQUENT: f64 = 12.0;
 
@@ -34,27 +36,6 @@ pub struct Options<'a> {
     pub loss: Option<&'a str>,
     /// The value of `network.latency`.
     pub latency: Option<&'a str>,
-}
-
-/// A value in the scenario that differs from the default.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Setting {
-    /// The path of the section, such as `cluster.config`.
-    pub section: String,
-    /// The key in that section.
-    pub name: String,
-    /// The value in scenario syntax.
-    pub value: String,
-    /// The input that states it.
-    pub source: String,
-}
-
-impl Setting {
-    fn new(section: &str, name: &str, value: &str, source: &str) -> Self {
-        let [section, name, value, source] =
-            [section, name, value, source].map(|text| text.replace(char::is_control, " "));
-        Self { section, name, value, source }
-    }
 }
 
 /// The model of a running cluster.
@@ -89,7 +70,7 @@ impl Survey {
     ///
     /// Returns an error if the inputs lack the product or the size, or if the settings are invalid.
     pub fn model(mut self, options: &Options<'_>) -> Result<Model, Error> {
-        let lan = self.imported(Pool::Lan)?;
+        let lan = self.imported(Pool::Lan, None)?;
         let known = self.inventory.product.as_ref().map(|(product, _)| *product);
         let product = known.or(lan.as_ref().map(|lan| lan.product)).ok_or_else(|| {
             let advice = "add a member list, such as the output of `consul members`";
@@ -98,7 +79,8 @@ impl Survey {
         let software = self.software(product);
         let agents = self.metrics.agents();
         let (topology, is_size_known) = self.topology(product, lan.as_ref(), &agents, options)?;
-        let wan = if product == Product::Consul { self.imported(Pool::Wan)? } else { None };
+        let lan = self.imported(Pool::Lan, Some(&topology))?;
+        let wan = if product == Product::Consul { self.imported(Pool::Wan, None)? } else { None };
         let preset = match (&lan, software) {
             (Some(lan), _) if lan.preset != "consul-dev" => lan.preset.to_owned(),
             (_, Software::Consul | Software::Serf) => format!("{}-lan", product.name()),
@@ -132,18 +114,23 @@ impl Survey {
             agents,
             members: topology.count_local(|kind| product != Product::Nomad || !kind.is_client),
             lan: &plan.cluster.configs[0],
+            has_settings: !self.configs.is_empty(),
             wan: (product == Product::Consul).then_some(wan),
         };
         let estimates = self.add_estimates(&mut draft, &observed, is_size_known, options.loss);
         let loss = estimates.as_ref().and_then(|estimates| estimates.loss.as_ref());
-        // A cluster of another size has other metrics.
-        let comparisons = if loss.is_some() && (options.nodes.is_none() || !is_size_known) {
-            check::compare(&draft.text(), &observed, loss.filter(|_| options.loss.is_none()))?
-        } else {
-            Vec::new()
-        };
+        let comparisons = loss.map(|loss| check::compare(&draft.text(), &observed, loss));
+        let comparisons = comparisons.transpose()?.unwrap_or_default();
         let query = (estimates.is_some() && loss.is_none()).then(|| loss_query(product));
 
+        // The metrics describe the real cluster, so the options apply only after the comparison.
+        let mut topology = topology.clone();
+        options.nodes.map_or(Ok(()), |nodes| topology.resize(nodes)).map_err(Error::Usage)?;
+        draft.topology = &topology;
+        if let Some(loss) = options.loss {
+            draft.settings.retain(|setting| setting.name != "loss");
+            draft.settings.push(Setting::new("network", "loss", loss, "--loss"));
+        }
         draft.services = self.services(&topology, lan.as_ref());
         add_examples(&mut draft);
         checked(&draft)?;
@@ -178,6 +165,14 @@ impl Survey {
         // Coordinates are too noisy to tell smaller differences.
         zones.retain(|(_, ns)| given.is_none() && within.is_none_or(|own| *ns > own + own / 2));
         let datacenters = topology.wan_latencies(inventory);
+        if zones.len() > MAX_LINKS {
+            zones.sort_by_key(|(_, latency)| *latency);
+            let median = write_duration(zones[zones.len() / 2].1);
+            let source = "median between zones";
+            draft.settings.retain(|setting| setting.name != "latency");
+            draft.settings.push(Setting::new("network", "latency", &median, source));
+            zones.clear();
+        }
         let lacks_wan = topology.is_federated() && datacenters.is_empty();
         let kinds = [
             ("zone", zones, Topic::Coordinates),
@@ -195,7 +190,7 @@ impl Survey {
         }
     }
 
-    /// Adds the packet loss and the churn. `given` replaces the estimate of the loss.
+    /// Adds the packet loss and the churn. `given` is the user's own value for the loss.
     fn add_estimates(
         &mut self,
         draft: &mut Draft<'_>,
@@ -203,41 +198,48 @@ impl Survey {
         is_size_known: bool,
         given: Option<&str>,
     ) -> Option<Estimates> {
-        let agents = observed.agents.len();
-        if agents as u32 > 2 * draft.topology.count(|_| true) {
-            let agents = plural(agents, "agent");
+        let (agents, members) = (observed.concurrent(), observed.members as usize);
+        let is_mixed = is_size_known && agents > members + members / 5;
+        let has_all = is_size_known && observed.agents.len() >= members;
+        let has_metrics = draft.has_servers() && self.metrics.are_given;
+        let estimates = (has_metrics && !is_mixed).then(|| observed.estimates(has_all));
+        let Some(Estimate { value, interval, metrics }) =
+            estimates.as_ref().and_then(|all| all.loss.as_ref())
+        else {
+            let advice = match has_metrics {
+                true if is_mixed => format!(
+                    "The metrics cover {}, but the cluster has {members}. Use --selector to choose one \
+                     cluster.",
+                    plural(agents, "agent")
+                ),
+                true if agents == 0 => "The metrics have no gossip counters. Set \
+                    telemetry.prometheus_retention_time, and scrape the agents."
+                    .to_owned(),
+                true => {
+                    let time =
+                        brief(MIN_PROBES * observed.lan.probe_interval as f64, Unit::Nanoseconds);
+                    format!("The metrics are insufficient. Collect more than {time} of them.")
+                }
+                false if draft.has_servers() => "Add --prometheus, scrapes or --loss.".to_owned(),
+                false => "Add --loss.".to_owned(),
+            };
+            if given.is_none() {
+                self.warn(format!("Packet loss is unknown, so the scenario assumes 0%. {advice}"));
+            }
+            return estimates;
+        };
+        if interval[1] > 2.0 * value + 0.02 && given.is_none() {
+            let advice = "For a better estimate, collect metrics from more agents or for longer.";
             self.warn(format!(
-                "The metrics cover {agents}, so they probably include other clusters. Use --selector."
+                "The packet loss may be as high as {}. {advice}",
+                percent(interval[1])
             ));
         }
-        let has_counters = matches!(draft.product, Product::Consul | Product::Nomad);
-        let has_all = is_size_known && agents as u32 >= observed.members;
-        let estimates =
-            (has_counters && self.metrics.are_given).then(|| observed.estimates(has_all));
-        let loss = loss_setting(given, estimates.as_ref().and_then(|all| all.loss.as_ref()));
-        if loss.is_none() {
-            let advice = match &estimates {
-                Some(_) if agents == 0 => {
-                    "The metrics have no gossip counters. Set telemetry.prometheus_retention_time, \
-                     and scrape the agents."
-                }
-                Some(_) => "The metrics are insufficient. Collect at least two minutes of them.",
-                None if has_counters => "Add --prometheus, scrapes or --loss.",
-                None => "Add --loss.",
-            };
-            self.warn(format!("Packet loss is unknown, so the scenario has none. {advice}"));
-        }
-        draft.settings.extend(loss);
+        let [value, low, high] = [*value, interval[0], interval[1]].map(percent);
+        let source = format!("95% CI {low} to {high}: {}", metrics.join(", "));
+        draft.settings.push(Setting::new("network", "loss", &value, &source));
         draft.timeline = estimates.as_ref().map(|all| churn(all, draft)).unwrap_or_default();
         estimates
-    }
-
-    /// Imports the settings of one pool, if any input has settings.
-    fn imported(&self, pool: Pool) -> Result<Option<Imported>, Error> {
-        let files: Vec<_> = self.configs.iter().map(|(name, text)| File { name, text }).collect();
-        let product = self.inventory.product.as_ref().map(|(product, _)| *product);
-        let imported = (!files.is_empty()).then(|| config_files::import(&files, product, pool));
-        imported.transpose().map_err(Error::Invalid)
     }
 
     fn software(&self, product: Product) -> Software {
@@ -257,16 +259,24 @@ impl Survey {
         &mut self,
         product: Product,
         config: Option<&Imported>,
-        agents: &[crate::metrics::Agent],
+        agents: &[Agent],
         options: &Options<'_>,
     ) -> Result<(Topology, bool), Error> {
         self.warnings.extend(self.metrics.add_size(&mut self.inventory));
         let inventory = &self.inventory;
+        if let Some(key) = self.zone_key.as_ref().filter(|key| !inventory.meta_keys.contains(*key))
+        {
+            let keys: Vec<_> = inventory.meta_keys.iter().take(20).map(|key| plain(key)).collect();
+            let advice = match keys.join(", ").as_str() {
+                "" => "add the response of /v1/catalog/nodes".to_owned(),
+                keys => format!("the keys are {keys}"),
+            };
+            return Err(Error::Usage(format!("no node has the metadata key `{key}`; {advice}")));
+        }
         let mut topology = Topology::new(inventory, product, &mut self.warnings);
         let has_servers = matches!(product, Product::Consul | Product::Nomad);
-        let mut is_known = inventory.size.is_some()
-            || !inventory.listed.is_empty()
-            || !inventory.catalog.is_empty();
+        let lists = [inventory.listed.len(), inventory.catalog.len(), inventory.up.len()];
+        let mut is_known = inventory.size.is_some() || lists != [0; 3];
         is_known |= product != Product::Consul && !topology.groups.is_empty();
         let scraped =
             agents.iter().filter(|a| a.is_server || product == Product::Nomad).count() as u32;
@@ -274,194 +284,28 @@ impl Survey {
             let configured = config.and_then(Imported::server_count);
             let servers =
                 if scraped > 0 && agents.len() > 1 { scraped } else { configured.unwrap_or(3) };
-            let size = topology.count_local(|_| true);
-            topology.fill(servers, false, "servers assumed");
-            // Consul's other lists include the servers.
-            if product == Product::Consul {
-                topology.resize(size.max(servers));
-            }
+            topology.fill_servers(servers, "servers assumed");
             let advice = format!("Add the output of `{}`.", member_list(product));
             self.warnings.push(format!("No input lists the servers. Assumed {servers}. {advice}"));
         }
-        match options.nodes {
-            Some(nodes) => {
-                let servers = topology.count_local(|kind| !kind.is_client);
-                if nodes < servers {
-                    return Err(Error::Usage(format!(
-                        "--nodes must be at least {servers}, the number of servers"
-                    )));
-                }
-                topology.sources.push("--nodes".to_owned());
-                topology.resize(nodes);
-            }
-            None if is_known => {}
-            None if agents.len() > 1 => {
-                topology.fill(agents.len() as u32, true, "the agents with metrics");
-                self.warnings.push(format!(
-                    "The size counts only the agents with metrics. Add the output of `{}`.",
-                    member_list(product)
-                ));
-            }
-            None => {
-                return Err(Error::Usage(format!(
-                    "the inputs do not state the cluster's size; add the output of `{}`, or use --nodes",
-                    member_list(product)
-                )));
-            }
+        let advice = format!("the output of `{}`", member_list(product));
+        if !is_known && agents.len() > 1 {
+            topology.fill(agents.len() as u32, "the agents with metrics");
+            self.warn(format!("The size counts only the agents with metrics. Add {advice}."));
+        } else if !is_known {
+            let why =
+                format!("the inputs do not state the cluster's size; add {advice}, or use --nodes");
+            topology.fill(options.nodes.ok_or(Error::Usage(why))?, "--nodes");
+        }
+        if config.is_some_and(Imported::is_zone_aware) && topology.assume_zones() {
+            self.warn(
+                "The zones are unknown. Assumed three. Add the ring page as JSON.".to_owned(),
+            );
         }
         if product == Product::Nomad && topology.count(|kind| kind.is_client) == 0 {
             self.warn("The clients are unknown. Add the output of `nomad node status`.".to_owned());
         }
         Ok((topology, is_known))
-    }
-
-    /// Returns the most common release, and adds its setting if Wavetank knows it.
-    fn release(
-        &mut self,
-        software: Software,
-        config: Option<&Imported>,
-        settings: &mut Vec<Setting>,
-    ) -> Option<String> {
-        let inventory = &self.inventory;
-        let mut all: Vec<_> =
-            inventory.members.values().filter_map(|m| m.release.clone()).collect();
-        if all.is_empty() {
-            all.extend(self.metrics.releases.iter().chain(&inventory.release).cloned());
-        }
-        let configured = config.iter().flat_map(|c| &c.servers).find(|s| s.name == "version");
-        if let Some(version) = configured.filter(|_| all.is_empty()) {
-            all.push((version.value.replace('"', ""), version.origin.describe()));
-        }
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '.';
-        for (release, _) in &mut all {
-            *release = release
-                .trim_start_matches('v')
-                .chars()
-                .take_while(|c| is_plain(*c))
-                .take(20)
-                .collect();
-        }
-        let (release, source) = most_common(all.iter().cloned())?;
-        let others = all.iter().filter(|(other, _)| *other != release).count();
-        if others > 0 {
-            let nodes = plural(all.len(), "node");
-            self.warn(format!(
-                "{others} of {nodes} run another release. The scenario uses {release}."
-            ));
-        }
-        let name = software.name().to_lowercase();
-        let (section, key, value) = match software {
-            _ if Release::parse(&release, software).is_none() => {
-                self.warn(format!("Unknown release {release}. The scenario uses the newest one."));
-                return Some(release);
-            }
-            Software::Consul | Software::Nomad => {
-                (format!("cluster.{name}"), "version", release.clone())
-            }
-            Software::Mimir | Software::Loki | Software::Tempo => {
-                ("cluster".to_owned(), "release", format!("{name} {release}"))
-            }
-            _ => ("cluster".to_owned(), "release", release.clone()),
-        };
-        settings.push(Setting::new(&section, key, &format!("\"{value}\""), &source));
-        Some(release)
-    }
-
-    /// Returns the settings in the configuration inputs, including those that are defaults.
-    fn settings(&mut self, lan: Option<&Imported>, wan: Option<&Imported>) -> Vec<Setting> {
-        let Some(lan) = lan else {
-            let add = match self.inventory.product {
-                Some((Product::Consul, _)) => "the response of /v1/agent/self, or the config files",
-                _ => "the config files or --flags",
-            };
-            self.warn(format!(
-                "No input has settings, so the scenario uses the defaults. Add {add}."
-            ));
-            return Vec::new();
-        };
-        let is_relevant = |kind| matches!(kind, NoteKind::Unknown | NoteKind::UnreadSource);
-        for note in lan.notes.iter().filter(|note| is_relevant(note.kind)) {
-            if note.key != "ServerMode" {
-                self.warn(format!("{note}."));
-            } else if !self.inventory.has_server_settings {
-                let unknown = "The agent is a client, so the servers' Raft settings are unknown.";
-                self.warn(format!(
-                    "{unknown} Import from a server, or add a server's config files."
-                ));
-            }
-        }
-        let own = |section: &str, setting: &config_files::Setting| {
-            Setting::new(section, setting.name, &setting.value, &self.source(&setting.origin))
-        };
-        // The scenario applies what is special about servers by itself.
-        let is_general = |s: &&config_files::Setting| {
-            s.name != "enable_name_conflict_resolution" || s.origin != Origin::Fixed
-        };
-        let mut all: Vec<_> =
-            lan.preset_overrides().filter(is_general).map(|s| own("cluster.config", s)).collect();
-        let has_release = self.inventory.release.is_some()
-            || !self.metrics.releases.is_empty()
-            || self.inventory.members.values().any(|member| member.release.is_some());
-        for (key, value, origin) in lan.cluster_keys() {
-            let setting = Setting::new("cluster", key, &value, &self.source(&origin));
-            all.extend((key != "release" || !has_release).then_some(setting));
-        }
-        let section = format!("cluster.{}", lan.product);
-        for setting in lan.servers.iter().filter(|s| !matches!(s.name, "servers" | "version")) {
-            all.push(own(if setting.name == "retry_join" { "cluster" } else { &section }, setting));
-        }
-        if let Some(wan) = wan {
-            let changed = wan.settings.iter().filter(|setting| !wan.is_default(setting));
-            let changed = changed.filter(|setting| setting.key.starts_with("gossip_wan"));
-            all.extend(changed.map(|setting| own("cluster.consul.gossip_wan", setting)));
-        }
-        all.extend(lan.dns.iter().map(|setting| own("dns", setting)));
-        all
-    }
-
-    /// Names the input that a setting comes from. An export's line numbers are of no use.
-    fn source(&self, origin: &Origin) -> String {
-        match origin {
-            Origin::File { file, .. } if self.exports.contains(file) => file.clone(),
-            origin => origin.describe(),
-        }
-    }
-
-    /// Returns the services that run on the groups, or else those in the configuration files.
-    fn services(
-        &mut self,
-        topology: &Topology,
-        config: Option<&Imported>,
-    ) -> Vec<(Service, String)> {
-        let defined = config.map_or(&[][..], |config| &config.services);
-        let running: BTreeSet<&String> =
-            topology.groups.keys().flat_map(|kind| &kind.services).collect();
-        if running.is_empty() {
-            let defined = defined.iter().take(MAX_SERVICES);
-            return defined
-                .map(|service| (service.clone(), self.source(&service.origin)))
-                .collect();
-        }
-        if topology.services > running.len() {
-            let (some, all) = (running.len(), topology.services);
-            self.warn(format!("The scenario has only the {some} largest of {all} services."));
-        }
-        let service = |name: &String| {
-            let source = self.inventory.source(Topic::Services);
-            if let Some(service) = defined.iter().find(|service| service.name == *name) {
-                return (
-                    service.clone(),
-                    format!("{source}; check: {}", self.source(&service.origin)),
-                );
-            }
-            let check = self.inventory.services[name].check.clone();
-            let is_assumed = check.as_ref().is_some_and(|(_, is_known)| !is_known);
-            let keys = Vec::from_iter(check.map(|(check, _)| ("check", check)));
-            let source =
-                format!("{source}{}", if is_assumed { "; check timing assumed" } else { "" });
-            (Service { name: name.clone(), keys, origin: Origin::Product }, source)
-        };
-        running.into_iter().map(service).collect()
     }
 }
 
@@ -499,16 +343,6 @@ fn add_examples(draft: &mut Draft<'_>) {
     draft.timeline.push((format!("{{at: 30s, crash: {{nodes: {nodes}}}}}"), String::new()));
 }
 
-fn loss_setting(given: Option<&str>, estimate: Option<&Estimate>) -> Option<Setting> {
-    if let Some(loss) = given {
-        return Some(Setting::new("network", "loss", loss, "--loss"));
-    }
-    let Estimate { value, interval, metrics } = estimate?;
-    let [value, low, high] = [*value, interval[0], interval[1]].map(crate::percent);
-    let source = format!("95% CI {low} to {high}: {}", metrics.join(", "));
-    Some(Setting::new("network", "loss", &value, &source))
-}
-
 /// Returns timeline events for the graceful leaves and the lasting failures, if they are frequent.
 /// Flaps are an effect, so they are left for the comparison.
 fn churn(estimates: &Estimates, draft: &Draft<'_>) -> Vec<(String, String)> {
@@ -533,8 +367,7 @@ fn churn(estimates: &Estimates, draft: &Draft<'_>) -> Vec<(String, String)> {
         ),
     ];
     let event = |(rate, counter, action, options): (f64, Counter, &str, &str)| {
-        let mean =
-            write_duration((3600.0 / rate).round().max(1.0) as u64 * SECOND).replace("m0s", "m");
+        let mean = brief((3600.0 / rate).round().max(1.0) * 1e9, Unit::Nanoseconds);
         let event = format!(
             "at: {mean}\n    every: {{mean: {mean}}}\n    {action}: {{nodes: {nodes}, {options}}}"
         );

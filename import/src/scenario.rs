@@ -13,7 +13,7 @@ use wavetank::{
 
 use crate::{
     Setting,
-    topology::{Kind, Topology},
+    topology::{GroupKey, Topology},
 };
 
 /// The column at which comments start.
@@ -66,18 +66,26 @@ fn line(out: &mut String, text: &str, comment: &str) {
 }
 
 impl Draft<'_> {
-    fn has_servers(&self) -> bool {
+    pub fn has_servers(&self) -> bool {
         matches!(self.product, Product::Consul | Product::Nomad)
     }
 
+    fn has_ring(&self) -> bool {
+        self.product == Product::Dskit && self.topology.groups.keys().any(|key| !key.is_client)
+    }
+
     /// Returns each group with a unique name.
-    fn groups(&self) -> Vec<(String, &Kind, u32)> {
+    fn groups(&self) -> Vec<(String, &GroupKey, u32)> {
         let all = &self.topology.groups;
-        let has_ring = self.product == Product::Dskit && all.keys().any(|kind| !kind.is_client);
+        // Long group names would add to the simulated traffic, so `us-east-1a` becomes `1a`.
+        let zones: BTreeSet<&str> = all.keys().filter_map(|key| key.zone.as_deref()).collect();
+        let short = |zone: &'_ str| zone.rsplit('-').next().unwrap_or(zone).to_owned();
+        let is_unique =
+            zones.iter().map(|z| short(z)).collect::<BTreeSet<_>>().len() == zones.len();
         let is_federated = self.topology.is_federated();
         let mut names = BTreeSet::new();
-        let group = |(kind, &nodes): (&'_ Kind, &u32)| {
-            let role = match (self.has_servers(), has_ring, kind.is_client) {
+        let group = |(kind, &nodes): (&'_ GroupKey, &u32)| {
+            let role = match (self.has_servers(), self.has_ring(), kind.is_client) {
                 (true, _, false) => "server",
                 (true, ..) if !kind.services.is_empty() => "",
                 (true, ..) => "client",
@@ -87,8 +95,9 @@ impl Draft<'_> {
             };
             let datacenter = is_federated.then_some(kind.datacenter.as_str());
             let services = kind.services.iter().map(String::as_str);
-            let parts =
-                datacenter.into_iter().chain([role]).chain(services).chain(kind.zone.as_deref());
+            let zone =
+                kind.zone.as_ref().map(|zone| if is_unique { short(zone) } else { zone.clone() });
+            let parts = datacenter.into_iter().chain([role]).chain(services).chain(zone.as_deref());
             let base = plain(&parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join("-"));
             let base =
                 if base.starts_with(char::is_alphabetic) { base } else { format!("g-{base}") };
@@ -109,10 +118,11 @@ impl Draft<'_> {
         let (name, duration, preset) = (scalar(self.name), self.duration, self.preset);
         let mut out = format!(
             "# Created by `wavetank import`. Omitted settings have the product's defaults.\n\
-             version: 1\nname: {name}\nseeds: 10\nduration: {duration}\ncluster:\n  preset: {preset}\n"
+             version: 1\nname: {name}\nseeds: 10\nduration: {duration}\n\
+             cluster:\n  preset: {preset}\n"
         );
         let groups = self.groups();
-        let names = |matches: &dyn Fn(&Kind) -> bool| {
+        let names = |matches: &dyn Fn(&GroupKey) -> bool| {
             let own = groups.iter().filter(|(_, kind, _)| matches(kind));
             own.map(|(name, ..)| name.as_str()).collect::<Vec<_>>().join(", ")
         };
@@ -128,14 +138,19 @@ impl Draft<'_> {
         } else {
             let zones = Some(&self.zones).filter(|zones| !zones.is_empty());
             let zones = zones.map(|source| format!("; zones: {source}")).unwrap_or_default();
-            line(&mut out, "  groups:", &(sources + &zones));
+            line(&mut out, "  groups:", &format!("{sources}{zones}"));
             self.write_groups(&mut out, &groups);
             format!("[{}]", names(&|kind| !kind.is_client))
         };
         self.write_section(&mut out, "cluster", None);
         self.write_section(&mut out, "cluster.config", Some("  config:"));
         if self.has_servers() {
-            let _ = writeln!(out, "  {}:\n    servers: {servers}", self.product);
+            let _ = writeln!(out, "  {}:", self.product);
+            line(
+                &mut out,
+                &format!("    servers: {servers}"),
+                if is_uniform { &sources } else { "" },
+            );
             self.write_section(&mut out, &format!("cluster.{}", self.product), None);
             self.write_section(&mut out, "cluster.consul.gossip_wan", Some("    gossip_wan:"));
         }
@@ -172,9 +187,9 @@ impl Draft<'_> {
         out
     }
 
-    fn write_groups(&self, out: &mut String, groups: &[(String, &Kind, u32)]) {
+    fn write_groups(&self, out: &mut String, groups: &[(String, &GroupKey, u32)]) {
         let is_federated = self.topology.is_federated();
-        let has_ring = self.product == Product::Dskit && groups.iter().any(|g| !g.1.is_client);
+        let has_ring = self.has_ring();
         for (name, kind, nodes) in groups {
             let labels = BTreeMap::from([
                 ("datacenter", is_federated.then_some(&kind.datacenter)),

@@ -2,18 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wavetank::{config_files::Product, protocol::Nanos, reports::units::plural};
+use wavetank::{
+    config_files::Product, protocol::Nanos, reports::units::plural, scenarios::apportion,
+};
 
 use crate::inventory::{Coordinate, Inventory, NodeId, Topic, most_common};
 
 /// The number of services that a scenario gets. Each adds DNS queries to every run.
 pub const MAX_SERVICES: usize = 3;
+/// The number of groups above which a scenario gets fewer services.
+const MAX_GROUPS: usize = 24;
+/// The number of servers above which a count is not believed.
+const MAX_SERVERS: u32 = 100_000;
 /// The number of coordinates per zone that a latency is computed from.
 const MAX_COORDINATES: usize = 100;
 
 /// What the nodes of a group have in common.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Kind {
+pub struct GroupKey {
     pub datacenter: String,
     pub is_client: bool,
     /// The imported services that run on the nodes.
@@ -22,16 +28,18 @@ pub struct Kind {
 }
 
 /// The nodes of a cluster.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Topology {
     /// The datacenter that the inputs come from.
     pub local: String,
     /// The number of nodes of each kind.
-    pub groups: BTreeMap<Kind, u32>,
+    pub groups: BTreeMap<GroupKey, u32>,
     /// The inputs that state the numbers.
     pub sources: Vec<String>,
     /// The number of services with a known instance, including those that are not imported.
     pub services: usize,
+    /// Whether the clients in `groups` are known not to be servers.
+    has_roles: bool,
 }
 
 impl Topology {
@@ -52,33 +60,45 @@ impl Topology {
             })
             .collect();
         services.sort_by_key(|(_, service)| std::cmp::Reverse(service.nodes.len()));
-        let mut groups = BTreeMap::new();
-        for (id, is_server) in nodes {
-            let own = services.iter().take(MAX_SERVICES);
-            let own = own.filter(|(_, service)| id.0 == local && service.nodes.contains(&id.1));
-            let kind = Kind {
-                services: own.map(|(name, _)| (*name).clone()).collect(),
-                zone: inventory.zones.get(&id).cloned(),
-                is_client: !is_server,
-                datacenter: if id.0.is_empty() { local.clone() } else { id.0 },
-            };
-            *groups.entry(kind).or_default() += 1;
-        }
+        let grouped = |most: usize| {
+            let mut groups = BTreeMap::new();
+            for (id, is_server) in &nodes {
+                let own = services.iter().take(most);
+                let own = own.filter(|(_, service)| id.0 == local && service.nodes.contains(&id.1));
+                let key = GroupKey {
+                    services: own.map(|(name, _)| (*name).clone()).collect(),
+                    zone: inventory.zones.get(id).cloned(),
+                    is_client: !is_server,
+                    datacenter: if id.0.is_empty() { local.clone() } else { id.0.clone() },
+                };
+                *groups.entry(key).or_default() += 1;
+            }
+            groups
+        };
+        let few = (2..=MAX_SERVICES).rev().map(grouped).find(|all| all.len() <= MAX_GROUPS);
+        let groups = few.unwrap_or_else(|| grouped(1));
         let mut sources = inventory.lists.clone();
         if inventory.listed.is_empty() {
             sources.extend(inventory.sources.get(&Topic::Catalog).cloned());
         }
-        let mut topology = Self { local, groups, sources, services: services.len() };
+        let has_roles = product != Product::Consul || inventory.listed.contains(&local);
+        let mut topology = Self { local, groups, sources, services: services.len(), has_roles };
         if let Some((servers, source)) = &inventory.servers {
-            topology.fill(*servers, false, source);
+            warnings.extend(topology.fill_servers(*servers, source));
         }
         if let Some((size, source)) = &inventory.size {
-            let added = topology.fill(*size, true, source);
-            if added > 0 && inventory.listed.contains(&topology.local) && product != Product::Nomad
-            {
+            let known = topology.count_local(|_| true);
+            topology.fill(*size, source);
+            if known < *size && inventory.listed.contains(&topology.local) {
                 warnings.push(format!(
-                    "The member list lacks {added} of the {size} nodes that {source} counts, \
-                     probably because of ACLs. Their zones and services are unknown."
+                    "The member list lacks {} of the {size} nodes that {source} counts, probably \
+                     because of ACLs. Their zones and services are unknown.",
+                    size - known
+                ));
+            } else if known > *size && !inventory.members.values().any(|m| m.has_failed) {
+                warnings.push(format!(
+                    "The inputs name {known} nodes, but {source} counts {size}. Check that all \
+                     inputs come from the same cluster and time."
                 ));
             }
         }
@@ -91,41 +111,82 @@ impl Topology {
     }
 
     /// Returns the number of nodes in the local datacenter that match.
-    pub fn count_local(&self, matches: impl Fn(&Kind) -> bool) -> u32 {
+    pub fn count_local(&self, matches: impl Fn(&GroupKey) -> bool) -> u32 {
         self.count(|kind| kind.datacenter == self.local && matches(kind))
     }
 
     /// Returns the number of nodes that match.
-    pub fn count(&self, matches: impl Fn(&Kind) -> bool) -> u32 {
+    pub fn count(&self, matches: impl Fn(&GroupKey) -> bool) -> u32 {
         self.groups.iter().filter(|(kind, _)| matches(kind)).map(|(_, nodes)| nodes).sum()
     }
 
-    /// Adds unnamed nodes until the local datacenter has `wanted` servers, or else `wanted` nodes.
-    /// Returns their number.
-    pub fn fill(&mut self, wanted: u32, is_client: bool, source: &str) -> u32 {
-        let known = self.count_local(|kind| is_client || !kind.is_client);
-        let missing = wanted.saturating_sub(known);
-        if missing > 0 {
-            let kind = Kind { datacenter: self.local.clone(), is_client, ..Kind::default() };
-            *self.groups.entry(kind).or_default() += missing;
-            let is_new = !self.sources.iter().any(|known| known == source);
-            self.sources.extend(is_new.then(|| source.to_owned()));
+    fn add(&mut self, key: GroupKey, nodes: u32, source: &str) {
+        *self.groups.entry(GroupKey { datacenter: self.local.clone(), ..key }).or_default() +=
+            nodes;
+        self.groups.retain(|_, size| *size > 0);
+        let is_new = nodes > 0 && !self.sources.iter().any(|known| known == source);
+        self.sources.extend(is_new.then(|| source.to_owned()));
+    }
+
+    /// Adds unnamed clients until the local datacenter has `wanted` nodes.
+    pub fn fill(&mut self, wanted: u32, source: &str) {
+        let missing = wanted.saturating_sub(self.count_local(|_| true));
+        self.add(GroupKey { is_client: true, ..GroupKey::default() }, missing, source);
+    }
+
+    /// Adds servers until the local datacenter has `wanted`. Consul's catalog lists the servers
+    /// without their role, so they replace clients, evenly across the zones. Returns a warning then.
+    pub fn fill_servers(&mut self, wanted: u32, source: &str) -> Option<String> {
+        let mut is_guessed = false;
+        for _ in self.count_local(|key| !key.is_client)..wanted.min(MAX_SERVERS) {
+            let servers = |zone| self.count_local(|key| !key.is_client && key.zone == zone);
+            let clients = self.groups.keys().filter(|k| k.is_client && k.datacenter == self.local);
+            let client = clients.min_by_key(|key| (key.services.len(), servers(key.zone.clone())));
+            let client = client.filter(|_| !self.has_roles).cloned().unwrap_or_default();
+            is_guessed |= client.zone.is_some();
+            self.groups
+                .entry(client.clone())
+                .and_modify(|size| *size -= u32::from(client.is_client));
+            self.add(GroupKey { is_client: false, ..client }, 1, source);
         }
-        missing
+        is_guessed
+            .then(|| "The servers' zones are a guess. Add the output of `consul members`.".into())
+    }
+
+    /// Spreads dskit's ring instances over three zones, unless they have zones. Returns whether it did.
+    pub fn assume_zones(&mut self) -> bool {
+        let has_ring = self.groups.keys().any(|key| !key.is_client);
+        let key = GroupKey {
+            datacenter: self.local.clone(),
+            is_client: !has_ring,
+            ..GroupKey::default()
+        };
+        let Some(&nodes) = self.groups.get(&key).filter(|nodes| **nodes >= 3) else { return false };
+        self.groups.remove(&key);
+        for (zone, nodes) in ["a", "b", "c"].into_iter().zip(apportion(&[1; 3], nodes)) {
+            self.groups.insert(GroupKey { zone: Some(zone.to_owned()), ..key.clone() }, nodes);
+        }
+        true
     }
 
     /// Scales the groups of local clients so that the datacenter has `nodes` nodes.
-    pub fn resize(&mut self, nodes: u32) {
-        let local = self.local.clone();
-        let is_scaled = |kind: &Kind| kind.datacenter == local && kind.is_client;
-        let wanted = nodes.saturating_sub(self.count_local(|kind| !kind.is_client));
-        let (mut old, mut new) = (u64::from(self.count(is_scaled)), u64::from(wanted));
-        for (_, size) in self.groups.iter_mut().filter(|(kind, _)| is_scaled(kind)) {
-            let share = (u64::from(*size) * new).div_ceil(old);
-            (old, new, *size) = (old - u64::from(*size), new - share, share as u32);
+    pub fn resize(&mut self, nodes: u32) -> Result<(), String> {
+        let servers = self.count_local(|key| !key.is_client);
+        let is_scaled = |key: &GroupKey| key.datacenter == self.local && key.is_client;
+        let sizes: Vec<_> = self.groups.iter_mut().filter(|(key, _)| is_scaled(key)).collect();
+        let counts: Vec<u32> = sizes.iter().map(|(_, size)| **size).collect();
+        let least = servers + counts.len() as u32;
+        if nodes < least {
+            return Err(format!(
+                "--nodes must be at least {least}, to keep the servers and groups"
+            ));
         }
-        self.groups.retain(|_, size| *size > 0);
-        self.fill(nodes, true, "--nodes");
+        for ((_, size), new) in sizes.into_iter().zip(apportion(&counts, nodes - servers)) {
+            *size = new;
+        }
+        self.sources.push("--nodes".to_owned());
+        self.fill(nodes, "--nodes");
+        Ok(())
     }
 
     /// Returns the one-way latency within a zone and between each pair of zones.
@@ -171,11 +232,12 @@ fn nodes(
         }
         // A failed server still counts toward the quorum until it is removed from Raft.
         let is_peer = !is_local || inventory.peers.is_empty() || inventory.peers.contains(&id.1);
-        let is_kept = member.is_server && (is_peer || product == Product::Nomad);
+        let is_server = member.is_server && !(is_local && inventory.non_voters.contains(&id.1));
+        let is_kept = is_server && (is_peer || product == Product::Nomad);
         if member.has_failed {
             failed[usize::from(is_kept)] += 1;
         }
-        nodes.extend((is_kept || !member.has_failed).then(|| (id.clone(), member.is_server)));
+        nodes.extend((is_kept || !member.has_failed).then(|| (id.clone(), is_server)));
     }
     let is_new = |id: &NodeId| !inventory.members.contains_key(id);
     if product == Product::Consul {
@@ -189,6 +251,16 @@ fn nodes(
         if id.0 != local || !inventory.down.contains(&id.1) {
             nodes.entry(id.clone()).or_insert(false);
         }
+    }
+    if inventory.catalog.is_empty() && !inventory.listed.contains(local) {
+        for name in &inventory.up {
+            nodes.entry((local.to_owned(), name.clone())).or_insert(false);
+        }
+    }
+    if !inventory.non_voters.is_empty() {
+        let servers = plural(inventory.non_voters.len(), "server");
+        warnings
+            .push(format!("The cluster has {servers} without a vote. Only voters are servers."));
     }
     if failed[0] > 0 {
         warnings.push(format!("The scenario leaves out {}.", plural(failed[0], "failed node")));

@@ -48,7 +48,7 @@ pub use lower::{
     cluster::MAX_NODES,
     fuzz::{Fault, FuzzBounds, Property, Targets},
 };
-pub use overrides::{Overrides, server_setting, server_setting_maximum};
+pub use overrides::{Overrides, apportion, server_setting, server_setting_maximum};
 pub use problem::{Problem, Problems, Severity, SourceMap, SourceSpan};
 pub use read::FileReader;
 pub use release::{Release, Software};

@@ -363,7 +363,7 @@ pub(crate) fn index_of(items: &[Node], part: &str) -> Result<usize, (String, Str
 /// Splits `total` among groups in proportion to `counts`. Each group gets at least 1. The remainder
 /// goes to the largest fractions, earlier groups first. `total` must be at least the number of
 /// groups.
-pub(crate) fn apportion(counts: &[u32], total: u32) -> Vec<u32> {
+pub fn apportion(counts: &[u32], total: u32) -> Vec<u32> {
     let total = u64::from(total);
     let sum: u64 = counts.iter().map(|&c| u64::from(c)).sum::<u64>().max(1);
     let exact: Vec<u64> = counts.iter().map(|&c| u64::from(c) * total).collect();

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use wavetank_config_files::{
-    File, Imported, NoteKind, Pool, Product, files_in_directory, import, product_of_preset,
+    File, Imported, Pool, Product, files_in_directory, import, product_of_preset,
 };
 use wavetank_scenarios::{
     Problem, Severity, SourceMap, SourceSpan,
@@ -70,7 +70,7 @@ impl Reader<'_> {
         for item in items {
             let name = Path::new(item.text().unwrap_or_default());
             if let Err(why) = self.load(folder, name, &mut files) {
-                let label = "use a path inside the scenario's directory, or pass `--config`";
+                let label = "must be a file below the scenario's directory or the current one";
                 self.report(Severity::Error, item.span, &why, label);
             }
         }
@@ -85,7 +85,9 @@ impl Reader<'_> {
         files: &mut Vec<(String, String)>,
     ) -> Result<(), String> {
         let unreadable = |why: String| format!("cannot read `{}`: {why}", name.display());
-        let path = path_inside(folder, name).map_err(unreadable)?;
+        // A repository may keep its scenarios and its configuration in separate directories.
+        let in_project = |why| path_inside(Path::new("."), &folder.join(name)).or(Err(why));
+        let path = path_inside(folder, name).or_else(in_project).map_err(unreadable)?;
         if path.is_dir() {
             let entries = files_in_directory(&path).map_err(unreadable)?;
             let mut names = entries.iter().filter_map(|entry| entry.file_name());
@@ -132,7 +134,7 @@ impl Reader<'_> {
     fn warn_of_unused(&mut self, imported: &Imported, cluster: &Node) {
         let at = self.entry.value.span;
         for note in &imported.notes {
-            if matches!(note.kind, NoteKind::Unknown | NoteKind::UnreadSource) {
+            if note.kind.is_warning() {
                 self.report(Severity::Warning, at, &note.to_string(), "");
             }
         }

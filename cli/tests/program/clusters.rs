@@ -98,6 +98,7 @@ fn assert_covers(model: &Value, name: &str, truth: f64, width: f64) {
 }
 
 fn differing(model: &Value) -> Vec<&str> {
+    assert!(model["checks"].as_array().is_some_and(|rows| rows.len() > 4));
     let rows =
         model["checks"].as_array().expect("a list").iter().filter(|row| row["result"] == "differs");
     rows.map(|row| row["label"].as_str().expect("a label")).collect()
@@ -141,6 +142,8 @@ fn each_estimator_covers_the_true_loss() {
         ("self.json prometheus-0.json", 0.0, 0.01, "memberlist_udp_sent"),
         ("self.json prometheus-10.json", 0.1, 0.05, "memberlist_udp_sent"),
         ("self.json client-before.txt client-after.txt", 0.1, 0.1, "memberlist_probeNode_sum"),
+        // The time of a probe means nothing without the settings.
+        ("members.txt client-before.txt client-after.txt", 0.1, 0.2, "memberlist_tcp_accept"),
         // The connections of joining clients are not fallback pings.
         ("consul-debug.tar.gz", 0.0, 0.03, "memberlist_tcp_accept"),
     ] {
@@ -148,7 +151,12 @@ fn each_estimator_covers_the_true_loss() {
         assert_covers(&model, "loss", truth, width);
         assert_eq!(model["estimates"]["loss"]["metrics"][0], metric);
         assert_has(&model, &json!({"nodes": 10, "servers": 3}));
-        assert!(differing(&model).is_empty(), "{inputs}: {}", model["checks"]);
+        // Without the settings, the number of probes disagrees.
+        assert!(
+            differing(&model).is_empty() != inputs.starts_with("members"),
+            "{inputs}: {}",
+            model["checks"]
+        );
     }
 }
 
@@ -205,6 +213,8 @@ fn the_exports_of_each_product_give_its_size_and_release() {
         ("current-members.txt", json!({"nodes": 4, "servers": 3, "release": "1.22.0"})),
         ("raft.json current-nodes.json current-checks.json", json!({"zones": zones})),
         ("members.txt wan-members.txt", json!({"servers": 4, "datacenters": ["east", "west"]})),
+        ("nodes.json self.json", json!({"nodes": 10, "servers": 3})),
+        ("self.json checks.json", json!({"nodes": 10, "services": {"web": 4}})),
         ("members.txt nodes.json --nodes 150", json!({"nodes": 150, "servers": 3})),
     ] {
         assert_has(&import(&shell, inputs), &expected);
@@ -249,6 +259,10 @@ fn bad_input_is_an_error_and_writes_no_file() {
     for (inputs, message) in [
         ("cut.tar.gz".to_owned(), "truncated"),
         ("cut.json".to_owned(), "invalid JSON"),
+        ("- self.json".to_owned(), "is empty"),
+        ("nodes.json --zone-key rack".to_owned(), "the keys are consul-network-segment, zone"),
+        (format!("admin:{TOKEN}@{closed}"), "refused"),
+        (Server::start(&shell, &[("/v1/catalog/nodes", "502 Bad Gateway", "")]).address, "502"),
         ("page.html".to_owned(), "HTML page"),
         ("members.txt serf-members.txt".to_owned(), "one cluster at a time"),
         (agent("200 OK", "<html></html>"), "HTML page"),
@@ -262,4 +276,67 @@ fn bad_input_is_an_error_and_writes_no_file() {
         assert!(output.code == 2 && error.contains(message), "{inputs}: {error}");
         assert!(!error.contains(TOKEN) && !shell.folder.join("prod.yaml").exists());
     }
+}
+
+#[test]
+fn options_change_the_scenario_but_not_the_estimates() {
+    let shell = recorded();
+    let [real, changed] = ["", "--nodes 150 --loss 5%"]
+        .map(|options| import(&shell, &format!("self.json prometheus-churn.json {options}")));
+    let expected = json!({"nodes": 150, "estimates": real["estimates"], "checks": real["checks"]});
+    assert_has(&changed, &expected);
+    assert!(changed["scenario"].to_string().contains("loss: 5%"));
+}
+
+#[test]
+fn scrapes_are_paired_in_each_layout() {
+    let shell = recorded();
+    for (index, layout) in
+        ["TIME/HOST.txt", "HOST/TIME.txt", "HOST-TIME.txt", "TIME_HOST"].iter().enumerate()
+    {
+        for (host, time) in [("a", "before"), ("a", "after"), ("b", "before"), ("b", "after")] {
+            let path = layout.replace("HOST", host).replace("TIME", time);
+            shell.write(&format!("m{index}/{path}"), &shell.read(&format!("client-{time}.txt")));
+        }
+        let text = shell.run(&format!("import self.json m{index}")).out;
+        assert!(text.contains("Metrics: 2m50s from 2 agents"), "{layout}: {text}");
+    }
+}
+
+#[test]
+fn conflicting_inputs_are_named() {
+    let shell = recorded();
+    shell.write("old.hcl", "gossip_lan { suspicion_mult = 9 }\ndns_config { allow_stale = false }");
+    shell.write("live.json", &shell.read("autopilot.json").replace("true", "false"));
+    let model = import(&shell, "live.json self.json checks.json old.hcl");
+    assert!(warns(&model, "suspicion_mult is 6 in self.json. The scenario uses 9 from old.hcl:1"));
+    assert_eq!(model["settings"]["cleanup_dead_servers"], "false");
+    assert_eq!(model["settings"]["dns.allow_stale"], "false");
+    let model = import(&shell, "current-members.txt prometheus.json");
+    assert!(model["estimates"]["loss"].is_null() && warns(&model, "cover 10 agents"));
+}
+
+#[test]
+fn the_zone_is_the_most_specific_metadata_key() {
+    let shell = recorded();
+    let nodes = shell.read("nodes.json").replace("consul-network-segment\":\"", "timezone\":\"UTC");
+    shell.write("nodes.json", &nodes);
+    assert_has(&import(&shell, "nodes.json"), &json!({"zones": {"a": 4, "b": 3, "c": 3}}));
+    assert_has(&import(&shell, "nodes.json --zone-key timezone"), &json!({"zones": {"UTC": 10}}));
+}
+
+#[test]
+fn the_environment_and_the_options_reach_the_servers() {
+    let shell = recorded();
+    let server = Server::start(&shell, &[]);
+    let options = "--window 2h --selector job='consul'";
+    let mut command = shell.command(&format!("import --prometheus {} {options}", server.address));
+    command
+        .env("CONSUL_HTTP_ADDR", server.address.replace("http://", ""))
+        .env("CONSUL_HTTP_AUTH", "a:b");
+    assert_eq!(finish(command, "").code, 0);
+    let requests = server.requests.lock().expect("the log");
+    assert!(requests[0].contains("/v1/agent/self") && requests[0].contains("Basic YTpi"));
+    let query = &requests[requests.len() - 1];
+    assert!(query.contains("consul%27") && query.contains("7200s") && !query.contains("Basic"));
 }

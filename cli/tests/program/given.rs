@@ -33,7 +33,7 @@ fn a_server_configuration_alone_produces_servers() {
     assert_resolves(&shell, &format!("run nomad.hcl {short}"), &["servers: 3", "nodes: 8"]);
     for command in ["check", "plot", "sweep --vary gossip_nodes=3,4", "explain", "trace"] {
         let err = shell.run(&format!("{command} --config prod.hcl --nodes 4")).err;
-        assert!(err.contains("keeps its 5 servers") || err.contains("prod.hcl:2"), "{err}");
+        assert!(err.contains("prod.hcl:2"), "{err}");
     }
 }
 

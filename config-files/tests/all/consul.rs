@@ -31,8 +31,7 @@ fn example_files_round_trip() {
         let config = without_key_and_label(&first.config);
         let written = export(CONSUL, Pool::Wan, &config, ExportOptions::default());
         let text = written.map(|w| w.text).unwrap_or_default();
-        // An empty file is refused.
-        assert_eq!(read_wan(&format!("#\n{text}")).config, config, "{name}:\n{text}");
+        assert_eq!(read_wan(&text).config, config, "{name}:\n{text}");
     }
 }
 

@@ -8,7 +8,6 @@ use crate::kit::{problems, read_all};
 fn no_product_accepts_a_file_that_is_not_a_configuration() {
     let log = "ts=2024-05-01T10:00:00Z level=info msg=\"use --cluster.peer or -memberlist.join\"";
     for (text, what) in [
-        (" \n", "empty"),
         ("<!DOCTYPE html>\n<p>Try -later</p>", "an HTML page"),
         ("[{\"Name\": \"a\", \"Addr\": \"10.0.0.1\", \"Tags\": {}}]", "a member list"),
         ("{\"Name\": \"a\", \"Addr\": \"10.0.0.1\"}", "a member list"),

@@ -78,7 +78,7 @@ fn a_file_that_the_agent_rejects_is_rejected() {
         ("{\"user_event_size_limit\": 10000}", "expected a number from 0 to 9216"),
         ("{\"tags\": {\"a\": 1}}", "tags.a: expected a string"),
         ("[]", "expected a JSON object"),
-        ("", "the file is empty"),
+        ("", "invalid JSON: expected a value"),
     ] {
         let found = problems(SERF, &[("file", text)]);
         assert!(found.contains(says), "{text}: {found}");

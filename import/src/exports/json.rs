@@ -59,11 +59,12 @@ pub fn read(survey: &mut Survey, name: &str, raw: &str, value: &Value) -> Result
             "min_quorum": value["MinQuorum"].as_u64().unwrap_or(0),
             "server_stabilization_time": value["ServerStabilizationTime"],
         });
-        survey.configs.push((name.to_owned(), json!({"autopilot": autopilot}).to_string()));
+        survey.autopilot = Some((name.to_owned(), json!({"autopilot": autopilot}).to_string()));
     } else if list(&value["Servers"]).iter().any(|server| server.get("Voter").is_some()) {
-        let node = |server: &Value| text(server.get("Node").unwrap_or(&server["Name"])).to_owned();
-        inventory.peers.extend(list(&value["Servers"]).iter().map(node));
-        inventory.cite(Topic::Catalog, name);
+        for server in list(&value["Servers"]) {
+            let node = text(server.get("Node").unwrap_or(&server["Name"]));
+            inventory.add_peer(node, server["Voter"] == true, name);
+        }
     } else if value["consul"].is_array() {
         inventory.identify(Product::Consul, name)?;
         for service in value.as_object().into_iter().flat_map(serde_json::Map::keys) {
@@ -130,7 +131,10 @@ fn read_list(survey: &mut Survey, name: &str, items: &[Value]) -> Result<bool, S
         return Err("the list is empty; export it again with a token that can read it".to_owned());
     };
     let has = |keys: &[&str]| keys.iter().all(|key| first.get(key).is_some());
-    if has(&["Name", "Addr", "Tags"]) {
+    if name.contains("datacenters") && first.is_string() {
+        // `/v1/catalog/datacenters` has only names, which the WAN members have too.
+        return Ok(true);
+    } else if has(&["Name", "Addr", "Tags"]) {
         add_members(survey, name, items.iter().map(member))?;
         return Ok(true);
     } else if has(&["SchedulingEligibility"]) {
@@ -196,19 +200,22 @@ fn coordinate(value: &Value) -> Option<Coordinate> {
 }
 
 /// Reads an item of `/v1/catalog/nodes` or `/v1/catalog/service/NAME`.
-fn catalog_node(survey: &mut Survey, source: &str, item: &Value) {
+pub fn catalog_node(survey: &mut Survey, source: &str, item: &Value) {
     let (inventory, node) = (&mut survey.inventory, text(&item["Node"]).to_owned());
     let meta = item.get("Meta").unwrap_or(&item["NodeMeta"]);
     // Nodes without an ID or with this mark were registered through the API and run no agent.
     if meta["external-node"] == "true" || item["ID"] == "" {
         return;
     }
-    let is_zone = |key: &str| match &survey.zone_key {
-        Some(wanted) => key == wanted,
-        None => key.eq_ignore_ascii_case("az") || key.to_lowercase().ends_with("zone"),
+    let keys = || meta.as_object().into_iter().flat_map(serde_json::Map::keys);
+    inventory.meta_keys.extend(keys().cloned());
+    let ends_in_zone = |key: &&String| {
+        let last = key.rsplit(['-', '_', '.', '/']).next().unwrap_or_default();
+        ["zone", "az", "availabilityzone"].contains(&last.to_lowercase().as_str())
+            && !key.to_lowercase().starts_with("time")
     };
-    let in_meta = meta.as_object().into_iter().flatten().find(|(key, _)| is_zone(key));
-    let zone = text(in_meta.map_or(&item["Locality"]["Zone"], |(_, zone)| zone));
+    let key = survey.zone_key.as_ref().or(keys().filter(ends_in_zone).min_by_key(|key| key.len()));
+    let zone = text(key.map_or(&item["Locality"]["Zone"], |key| &meta[key]));
     let id = (text(&item["Datacenter"]).to_owned(), node.clone());
     if !zone.is_empty() {
         inventory.zones.insert(id.clone(), zone.to_owned());
@@ -231,8 +238,9 @@ fn catalog_node(survey: &mut Survey, source: &str, item: &Value) {
 fn check(survey: &mut Survey, source: &str, item: &Value) {
     let (inventory, node) = (&mut survey.inventory, text(&item["Node"]).to_owned());
     let name = text(&item["ServiceName"]);
-    if item["CheckID"] == "serfHealth" && item["Status"] == "critical" {
-        inventory.down.insert(node);
+    if item["CheckID"] == "serfHealth" {
+        let is_down = item["Status"] == "critical";
+        if is_down { &mut inventory.down } else { &mut inventory.up }.insert(node);
         return;
     } else if name.is_empty() {
         return;
@@ -245,7 +253,7 @@ fn check(survey: &mut Survey, source: &str, item: &Value) {
         let found = [&item[key], &item["Definition"][key]].into_iter();
         found.filter_map(|time| parse_duration(text(time)).ok()).find(|time| *time > 0)
     };
-    let check = match (text(&item["Type"]), time("Interval"), time("Timeout")) {
+    let (check, has_timing) = match (text(&item["Type"]), time("Interval"), time("Timeout")) {
         ("maintenance" | "alias" | "session", ..) => return,
         ("ttl", ..) => ("{ttl: 30s}".to_owned(), false),
         (_, None, _) => ("{interval: 10s}".to_owned(), false),
@@ -256,7 +264,7 @@ fn check(survey: &mut Survey, source: &str, item: &Value) {
             (format!("{{interval: {interval}{}}}", timeout.unwrap_or_default()), true)
         }
     };
-    if service.check.as_ref().is_none_or(|(_, is_known)| check.1 && !is_known) {
-        service.check = Some(check);
+    if service.check.is_none() || has_timing && !service.has_timing {
+        (service.check, service.has_timing) = (Some(check), has_timing);
     }
 }

@@ -122,7 +122,8 @@ fn add_statistics<'a>(
         let gone = number(pool, "failed")?.saturating_add(number(pool, "left")?);
         number(pool, "members")?.checked_sub(gone)
     };
-    let peers = get("raft", "latest_configuration").map(|peers| peers.matches("Suffrage:").count());
+    let peers =
+        get("raft", "latest_configuration").map(|peers| peers.matches("Suffrage:Voter").count());
     let servers = peers.map(|peers| peers as u32).or_else(|| number("consul", "known_servers"));
     let sourced = |count: u32| (count > 0).then(|| (count, source.to_owned()));
     let inventory = &mut survey.inventory;

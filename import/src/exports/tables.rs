@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::json;
 use wavetank::config_files::Product;
 
-use super::{EXPORT_AGAIN, Row, add_members, add_statistics};
-use crate::{Survey, inventory::Topic};
+use super::{EXPORT_AGAIN, Row, add_members, add_statistics, json::catalog_node};
+use crate::Survey;
 
 const STATUSES: [&str; 5] = ["alive", "leaving", "left", "failed", "none"];
 
@@ -28,6 +29,10 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
         return Ok(true);
     }
     lines.next();
+    let widths: Vec<usize> = lines.clone().map(|row| row.1.split_whitespace().count()).collect();
+    if head.contains(&"Address") && !text.ends_with('\n') && widths.last() < widths.first() {
+        return Err(format!("the last row is incomplete; {EXPORT_AGAIN}"));
+    }
     match head[..] {
         ["Node", "Address", "Status", "Tags"] => {
             let rows = table(lines, &head, "Tags")?;
@@ -60,9 +65,18 @@ pub fn read(survey: &mut Survey, name: &str, text: &str) -> Result<bool, String>
             add_members(survey, name, rows)?;
         }
         ["Node", "ID", "Address", "State", "Voter", ..] => {
-            let rows = table(lines, &head, "Voter")?;
-            survey.inventory.peers.extend(rows.iter().map(|row| row["Node"].to_owned()));
-            survey.inventory.cite(Topic::Catalog, name);
+            for row in table(lines, &head, "Voter")? {
+                survey.inventory.add_peer(row["Node"], row["Voter"] == "true", name);
+            }
+        }
+        ["Node", "ID", "Address", "DC", ..] => {
+            survey.inventory.identify(Product::Consul, name)?;
+            for (row, (_, line)) in table(lines.clone(), &head, "DC")?.iter().zip(lines) {
+                let pairs = line.split([' ', ',']).filter_map(|pair| pair.split_once('='));
+                let meta: BTreeMap<_, _> = pairs.collect();
+                let item = json!({"Node": row["Node"], "Datacenter": row["DC"], "Meta": meta});
+                catalog_node(survey, name, &item);
+            }
         }
         ["Cluster", "Status:", _] if text.contains("\nAddress ") => {
             let peers = lines.skip_while(|(_, line)| !line.starts_with("Address ")).skip(1);

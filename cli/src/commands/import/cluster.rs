@@ -10,7 +10,7 @@ use std::{
 use serde_json::{Value, json};
 use wavetank::{
     Scenario,
-    config_files::{self, File, Pool, files_in_directory},
+    config_files::{self, File, Pool, files_in_directory, is_foreign},
     describe,
     reports::{
         document::{Cell, Table},
@@ -53,13 +53,18 @@ pub fn survey(args: &Args) -> Result<Survey, Failure> {
         } else if path.is_dir() {
             read_directory(&mut survey, path)?;
         } else if let Some(config) = read_file(&mut survey, path)? {
+            // A command that fails leaves its output empty.
+            if config.1.trim().is_empty() && (args.files.len() > 1 || path.as_os_str() == "-") {
+                let why = format!("{} is empty; check the command that writes it", config.0);
+                return Err(Failure::Usage(why));
+            }
             survey.configs.push(config);
         }
     }
     if let Some(product) =
         args.product_choice.product.filter(|_| survey.has_exports() || args.prometheus.is_some())
     {
-        survey.expect(product, "--product")?;
+        survey.set_product(product, "--product")?;
     }
     if let Some(address) = &args.prometheus {
         let selector = args.selector.as_deref().unwrap_or_default();
@@ -68,21 +73,38 @@ pub fn survey(args: &Args) -> Result<Survey, Failure> {
     Ok(survey)
 }
 
+/// Why a file was not read.
+enum Unread {
+    /// The file is missing, too large or not text.
+    Unreadable(String),
+    /// The file is a damaged export.
+    Damaged(wavetank::Error),
+}
+
+impl From<Unread> for Failure {
+    fn from(unread: Unread) -> Self {
+        match unread {
+            Unread::Unreadable(why) => Self::Usage(why),
+            Unread::Damaged(error) => error.into(),
+        }
+    }
+}
+
 /// Reads a file or standard input. Returns its name and text if it is not an export.
-fn read_file(survey: &mut Survey, path: &Path) -> Result<Option<(String, String)>, Failure> {
+fn read_file(survey: &mut Survey, path: &Path) -> Result<Option<(String, String)>, Unread> {
     let is_stdin = path.as_os_str() == "-";
     let name = if is_stdin { "<stdin>".to_owned() } else { path.display().to_string() };
-    let unreadable = |why: String| Failure::Usage(format!("cannot read {name}: {why}"));
+    let unreadable = |why: String| Unread::Unreadable(format!("cannot read {name}: {why}"));
     let mut input: Box<dyn BufRead> = if is_stdin {
         Box::new(io::stdin().lock())
     } else {
         Box::new(BufReader::new(fs::File::open(path).map_err(|e| unreadable(e.to_string()))?))
     };
     if is_archive(input.fill_buf().map_err(|error| unreadable(error.to_string()))?) {
-        return survey.read_archive(&name, input).map(|()| None);
+        return survey.read_archive(&name, input).map(|()| None).map_err(Unread::Damaged);
     }
     let text = read_text_from(input, MAX_INPUT_BYTES).map_err(unreadable)?;
-    if survey.read(&name, &text)? {
+    if survey.read(&name, &text).map_err(Unread::Damaged)? {
         return Ok(None);
     }
     // Only exports may be this large.
@@ -90,28 +112,18 @@ fn read_file(survey: &mut Survey, path: &Path) -> Result<Option<(String, String)
     Ok(Some((name, text)))
 }
 
-/// Reads the exports in and below a directory, and the configuration files directly in it.
+/// Reads the exports and configuration files in and below a directory.
 fn read_directory(survey: &mut Survey, directory: &Path) -> Result<(), Failure> {
     let paths = files_below(directory, MAX_DEPTH);
     let (mut has_exports, mut skipped) = (false, Vec::new());
-    let (mut configs, candidates) = (Vec::new(), files_in_directory(directory).unwrap_or_default());
-    // Unknown API responses are JSON too, so a JSON file must be valid to count.
-    let is_config = |path: &PathBuf, (name, text): &(String, String)| {
-        let is_valid = || config_files::import(&[File { name, text }], None, Pool::Lan).is_ok();
-        candidates.contains(path)
-            && product::guess_product(path).is_some()
-            && (path.extension().is_none_or(|extension| extension != "json") || is_valid())
-    };
+    let mut configs = Vec::new();
     for path in &paths {
         match read_file(survey, path) {
             Ok(None) => has_exports = true,
             Ok(Some(config)) if is_config(path, &config) => configs.push(config),
             // A damaged export must not go unnoticed, but other files need not be text.
-            Err(Failure::Usage(why))
-                if why.starts_with("cannot import")
-                    && path.extension().is_none_or(|e| e != "html") =>
-            {
-                return Err(Failure::Usage(why));
+            Err(Unread::Damaged(error)) if path.extension().is_none_or(|e| e != "html") => {
+                return Err(error.into());
             }
             _ => skipped.push(path.display().to_string()),
         }
@@ -127,6 +139,16 @@ fn read_directory(survey: &mut Survey, directory: &Path) -> Result<(), Failure> 
         survey.warn(format!("Ignored {first}{}: unknown format.", more.unwrap_or_default()));
     }
     Ok(())
+}
+
+/// Returns whether a file among exports is a product's configuration, which may be invalid.
+fn is_config(path: &Path, (name, text): &(String, String)) -> bool {
+    let siblings = path.parent().and_then(|directory| files_in_directory(directory).ok());
+    let imported = || config_files::import(&[File { name, text }], None, Pool::Lan);
+    siblings.is_some_and(|all| all.iter().any(|sibling| sibling == path))
+        && !text.starts_with('[')
+        && product::guess_product(path).is_some()
+        && !imported().is_err_and(|problems| is_foreign(&problems))
 }
 
 fn files_below(directory: &Path, depth: usize) -> Vec<PathBuf> {
@@ -202,19 +224,18 @@ fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) 
     ]);
     let is_shown = |name: &str| !matches!(name, "version" | "release" | "loss" | "retry_join");
     let settings = model.settings.iter().filter(|setting| is_shown(&setting.name)).map(|setting| {
-        let pool = if setting.section.ends_with("gossip_wan") { "gossip_wan." } else { "" };
         let source = setting.source.rsplit_once("/v1/").map_or_else(
             || setting.source.rsplit('/').next().unwrap_or_default().to_owned(),
             |(_, path)| format!("/v1/{path}"),
         );
-        vec![format!("{pool}{}", setting.name).into(), setting.value.as_str().into(), source.into()]
+        vec![setting.label().into(), setting.value.as_str().into(), source.into()]
     });
     page.section(&Table::new(&["Settings", ">value", "source"], settings));
     let rows = model.estimates.iter().filter(|all| all.loss.is_some()).flat_map(estimates);
     let rows = rows.map(|(label, key, estimate)| {
         let format = if key == "loss" { percent } else { number };
         let Some(Estimate { value, interval: [low, high], metrics }) = estimate else {
-            return [label, "no data", "", "needs two scrapes"].map(Cell::from).to_vec();
+            return [label, "no data", "", "needs a longer period"].map(Cell::from).to_vec();
         };
         let interval = format!("{} to {}", format(*low), format(*high));
         let second = metrics.get(1).and_then(|name| name.rsplit_once('_'));
@@ -247,7 +268,7 @@ fn text(model: &Model, checked: &CheckedScenario, args: &Args, screen: &Screen) 
     let count = |wanted| model.comparisons.iter().filter(|row| row.agreement == wanted).count();
     let (agreeing, open) = (count(Agreement::Agrees), count(Agreement::Inconclusive));
     let verdict = match (agreeing + open + differing, differing, open) {
-        (0, ..) => "the model was not compared with metrics".to_owned(),
+        (0, ..) => "imported without a comparison with metrics".to_owned(),
         (all, 0, 0) => format!("the model matches all {all} metrics that it was not fitted to"),
         (all, 0, _) => {
             format!("the model matches {agreeing} of {all} metrics; the rest need more data")
@@ -302,12 +323,8 @@ fn as_json(model: &Model, checked: &CheckedScenario) -> Value {
         .settings
         .iter()
         .filter(|s| s.section != "network" && !matches!(&*s.name, "version" | "release"));
-    let settings: BTreeMap<String, &str> = settings
-        .map(|setting| {
-            let pool = if setting.section.ends_with("gossip_wan") { "gossip_wan." } else { "" };
-            (format!("{pool}{}", setting.name), setting.value.as_str())
-        })
-        .collect();
+    let settings: BTreeMap<String, &str> =
+        settings.map(|setting| (setting.label(), setting.value.as_str())).collect();
     let estimates: BTreeMap<&str, Option<Value>> = model
         .estimates
         .iter()

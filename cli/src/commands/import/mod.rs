@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use wavetank::{
     config_files::{Imported, Note, NoteKind, Origin, Service, Setting},
     reports::terminal::style,
+    scenarios::apportion,
 };
 
 use super::check::wrap;
@@ -60,7 +61,7 @@ pub struct Args {
     /// How far to look back in Prometheus
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = crate::args::time)]
     window: u64,
-    /// Node metadata key that holds the zone [default: any that ends in `zone`]
+    /// Node metadata key that holds the zone [default: `zone`, `az` or similar]
     #[arg(long, value_name = "KEY")]
     zone_key: Option<String>,
     #[command(flatten)]
@@ -106,10 +107,11 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     #[cfg(not(feature = "clusters"))]
     let texts = {
         let is_address = |file: &PathBuf| file.to_string_lossy().contains("://");
+        let why = "this build cannot import running clusters; use `make build`";
         if args.prometheus.is_some() || args.files.iter().any(is_address) {
-            let why = "this build cannot import running clusters; use `make build`";
             return Err(Failure::Usage(why.to_owned()));
         }
+        screen.note(why);
         args.files.iter().map(|path| product::load(path)).collect::<Result<Vec<_>, _>>()?.concat()
     };
     if texts.is_empty() && args.flags.is_none() {
@@ -118,7 +120,10 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     }
     let mut imported = product::import_texts(texts, args.flags.as_deref(), &args.product_choice)?;
     let nodes = args.nodes.unwrap_or(imported.nodes.max(imported.server_count().unwrap_or(0)));
-    let scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
+    let mut scenario = imported.scenario(nodes, args.loss.as_deref(), args.latency.as_deref());
+    if imported.is_zone_aware() && nodes >= 3 {
+        scenario = scenario.replacen(&format!("\n  nodes: {nodes}\n"), &three_zones(nodes), 1);
+    }
     // Report an invalid scenario now rather than when the file is run.
     let checked = wavetank::Scenario::raw("the imported scenario", &scenario)
         .with_config(&imported)
@@ -144,6 +149,15 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         screen.print_status(&format!("\n{}", super::init::created(out)));
     }
     Ok(Exit::Passed)
+}
+
+/// Returns the `groups` of a scenario with the zones of Grafana's Helm charts.
+fn three_zones(nodes: u32) -> String {
+    let mut out = "\n  groups:                     # three zones are assumed\n".to_owned();
+    for (zone, nodes) in ["a", "b", "c"].into_iter().zip(apportion(&[1; 3], nodes)) {
+        let _ = writeln!(out, "    - {{name: {zone}, nodes: {nodes}, labels: {{zone: {zone}}}}}");
+    }
+    out
 }
 
 /// The output width in columns.

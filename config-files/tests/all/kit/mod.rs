@@ -13,19 +13,9 @@ pub fn read(product: Product, text: &str) -> Imported {
     read_all(product, &[("file", text)])
 }
 
-/// Imports several texts, which must succeed. A single empty text, such as an export of the
-/// defaults, stands for the smallest valid configuration.
+/// Imports several texts, which must succeed.
 pub fn read_all(product: Product, texts: &[(&str, &str)]) -> Imported {
-    let mut files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
-    if let [file] = &mut files[..]
-        && file.text.trim().is_empty()
-    {
-        file.text = match product {
-            Product::Dskit => "memberlist: {}",
-            Product::Alertmanager => "alertmanager",
-            _ => "{}",
-        };
-    }
+    let files: Vec<File<'_>> = texts.iter().map(|(name, text)| File { name, text }).collect();
     match import(&files, Some(product), Pool::Lan) {
         Ok(imported) => imported,
         Err(problems) => panic!("{product}: {problems}"),

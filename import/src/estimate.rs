@@ -125,7 +125,7 @@ impl Observed<'_> {
         }
         // Stalled nodes delay probes but lose no bytes, so the bytes are the better measure.
         let by_bytes = has_all.then(|| self.loss_from_bytes()).flatten();
-        // The time depends on `probe_timeout`. Other settings show in the ratio of probes to rounds.
+        // The time depends on `probe_timeout`. Wrong settings show in the pace of the probes.
         let seconds: f64 = agents.iter().map(|a| self.seconds(a) / self.lan_share(a)).sum();
         let pace = sum(&agents, Probes) * self.lan.probe_interval as f64 / 1e9 / seconds;
         let is_timed = self.has_settings && (0.8..1.1).contains(&pace);

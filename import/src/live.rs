@@ -97,7 +97,7 @@ fn required(client: &Client, path: &str, query: &[(&str, &str)]) -> Result<Strin
 
 impl Survey {
     /// Records the facts at an address. An address without a path, and `CONSUL_HTTP_ADDR`, is a
-    /// Consul agent. Any other is one export. With `needs_metrics`, an agent is also asked for its own.
+    /// Consul agent. Any other is one export. With `needs_metrics`, an agent's own are read too.
     ///
     /// # Errors
     ///

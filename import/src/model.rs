@@ -208,8 +208,8 @@ impl Survey {
         else {
             let advice = match has_metrics {
                 true if is_mixed => format!(
-                    "The metrics cover {}, but the cluster has {members}. Use --selector to choose one \
-                     cluster.",
+                    "The metrics cover {}, but the cluster has {members}. Use --selector to \
+                     choose one cluster.",
                     plural(agents, "agent")
                 ),
                 true if agents == 0 => "The metrics have no gossip counters. Set \
@@ -254,7 +254,7 @@ impl Survey {
         }
     }
 
-    /// Returns the nodes, and whether an input other than the number of scrapes states their number.
+    /// Returns the nodes, and whether an input states their number.
     fn topology(
         &mut self,
         product: Product,

@@ -224,7 +224,7 @@ impl Survey {
         }
         if topology.services > running.len() {
             let (some, all) = (running.len(), topology.services);
-            self.warn(format!("The scenario has only the {some} largest of {all} services."));
+            self.warn(format!("The scenario has {some} of the {all} services, by size."));
         }
         let service = |name: &String| {
             let source = self.inventory.source(Topic::Services);
@@ -232,14 +232,14 @@ impl Survey {
             let own = own.max_by_key(|service| service.keys.len());
             let mut keys = own.map(|service| service.keys.clone()).unwrap_or_default();
             let listed = &self.inventory.services[name];
-            let note = match own.filter(|_| keys.iter().any(|(key, _)| *key == "check")) {
+            let with_check = own.filter(|_| keys.iter().any(|(key, _)| *key == "check"));
+            let check = listed.check.clone().filter(|_| with_check.is_none());
+            let note = match with_check {
                 Some(own) => format!("; check: {}", self.source(&own.origin)),
-                None => {
-                    keys.extend(listed.check.clone().map(|check| ("check", check)));
-                    let is_assumed = listed.check.is_some() && !listed.has_timing;
-                    if is_assumed { "; check timing assumed" } else { "" }.to_owned()
-                }
+                None if check.is_some() && !listed.has_timing => "; check timing assumed".into(),
+                None => String::new(),
             };
+            keys.extend(check.map(|check| ("check", check)));
             (
                 Service { name: name.clone(), keys, origin: Origin::Product },
                 format!("{source}{note}"),

@@ -135,7 +135,7 @@ impl Topology {
     }
 
     /// Adds servers until the local datacenter has `wanted`. Consul's catalog lists the servers
-    /// without their role, so they replace clients, evenly across the zones. Returns a warning then.
+    /// without their role, so they replace clients, evenly across the zones, with a warning.
     pub fn fill_servers(&mut self, wanted: u32, source: &str) -> Option<String> {
         let mut is_guessed = false;
         for _ in self.count_local(|key| !key.is_client)..wanted.min(MAX_SERVERS) {
@@ -153,7 +153,7 @@ impl Topology {
             .then(|| "The servers' zones are a guess. Add the output of `consul members`.".into())
     }
 
-    /// Spreads dskit's ring instances over three zones, unless they have zones. Returns whether it did.
+    /// Spreads dskit's ring instances over three zones if they have none. Returns whether it did.
     pub fn assume_zones(&mut self) -> bool {
         let has_ring = self.groups.keys().any(|key| !key.is_client);
         let key = GroupKey {

@@ -88,7 +88,7 @@ fn a_named_file_that_cannot_be_used_is_an_error_at_the_key() {
     shell.write("ci/bad.hcl", "gossip_lan { gossip_nodes = \"a\" }");
     for (keys, wanted) in [
         ("config_files: [none.hcl]", "cannot read `none.hcl`"),
-        ("config_files: [../outside.hcl]", "outside the scenario's"),
+        ("config_files: [../../outside.hcl]", "outside the scenario's"),
         ("config_files: [bad.hcl]", "bad.hcl:1:29"),
         ("config_files: []", "expected paths"),
         ("config_files: [a.hcl], preset: memberlist-lan", "need the preset `consul-lan`"),
@@ -98,6 +98,8 @@ fn a_named_file_that_cannot_be_used_is_an_error_at_the_key() {
         let is_located = run.err.contains("s.yaml:5:") && run.err.contains(wanted);
         assert!(run.code == 2 && is_located, "{keys}: {}", run.err);
     }
+    shell.write("ci/s.yaml", &scenario("nodes: 8, config_files: [../outside.hcl]"));
+    assert_resolves(&shell, "run ci/s.yaml", &["servers: 5"]);
     let piped = shell.run_with("run -", &scenario("nodes: 8, config_files: [outside.hcl]"));
     assert!(piped.code == 2 && piped.err.contains("not available here"), "{}", piped.err);
 }

@@ -78,14 +78,14 @@ enum Unread {
     /// The file is missing, too large or not text.
     Unreadable(String),
     /// The file is a damaged export.
-    Damaged(wavetank::Error),
+    Damaged(Failure),
 }
 
 impl From<Unread> for Failure {
     fn from(unread: Unread) -> Self {
         match unread {
             Unread::Unreadable(why) => Self::Usage(why),
-            Unread::Damaged(error) => error.into(),
+            Unread::Damaged(error) => error,
         }
     }
 }
@@ -123,7 +123,7 @@ fn read_directory(survey: &mut Survey, directory: &Path) -> Result<(), Failure> 
             Ok(Some(config)) if is_config(path, &config) => configs.push(config),
             // A damaged export must not go unnoticed, but other files need not be text.
             Err(Unread::Damaged(error)) if path.extension().is_none_or(|e| e != "html") => {
-                return Err(error.into());
+                return Err(error);
             }
             _ => skipped.push(path.display().to_string()),
         }
@@ -330,7 +330,9 @@ fn as_json(model: &Model, checked: &CheckedScenario) -> Value {
         .iter()
         .flat_map(estimates)
         .map(|(_, key, estimate)| {
-            let object = |e: &Estimate| json!({"value": e.value, "low": e.interval[0], "high": e.interval[1], "metrics": e.metrics});
+            let object = |Estimate { value, interval: [low, high], metrics }: &Estimate| {
+                json!({"value": value, "low": low, "high": high, "metrics": metrics})
+            };
             (key, estimate.map(object))
         })
         .collect();

@@ -132,7 +132,10 @@ pub fn assert_files_round_trip(product: Product, forms: &[Form]) {
                 serf.enable_name_conflict_resolution = true;
             }
             let written = write(product, &plain, form);
-            let second = read_all(product, &[("written", &written.text)]);
+            // dskit's defaults are exported as nothing, which does not identify a dskit file.
+            let is_empty = product == Product::Dskit && written.text.trim().is_empty();
+            let text = if is_empty { "memberlist: {}" } else { &written.text };
+            let second = read_all(product, &[("written", text)]);
             assert_eq!(
                 without_key_and_label(&second.config),
                 plain,

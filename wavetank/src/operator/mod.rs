@@ -9,6 +9,7 @@ mod consul;
 mod failures;
 mod log;
 mod memberlist;
+mod messages;
 mod notifications;
 mod tables;
 
@@ -19,6 +20,7 @@ use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, threshold::nearest};
 
 pub use log::{Level, Line};
+pub use messages::{Message, Wording};
 
 use log::Log;
 

@@ -1,0 +1,250 @@
+//! Works out who wrote each log, which node each event is about, and how the clocks differ.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use wavetank::{operator::Message, scenarios::Software};
+
+use crate::{Event, Millis, SECOND};
+
+/// The difference within which two nodes log the same change of a member.
+const SAME_TIME: Millis = 2 * SECOND;
+/// The number of changes of one member that are compared between two logs.
+const MAX_COMPARED: usize = 8;
+
+/// The author of a log, or of the lines with one prefix.
+#[derive(Clone, Debug)]
+pub struct Writer {
+    /// The name of the input.
+    pub file: String,
+    /// The node's name in the cluster, or else the name of its machine or file.
+    pub name: String,
+    /// The time that was added to align the clock.
+    pub shift: Millis,
+    /// The name of its machine or file.
+    label: String,
+    /// The time of the last line, if the log has timestamps.
+    pub(crate) end: Option<Millis>,
+    /// The times at which its process started.
+    pub(crate) starts: Vec<Millis>,
+}
+
+impl Writer {
+    pub(crate) fn new(file: String, origin: String) -> Self {
+        let stem = file.rsplit('/').next().unwrap_or_default();
+        let stem = stem.split_once(".log").or(stem.split_once(".txt")).map_or(stem, |parts| parts.0);
+        let label = if origin.is_empty() { stem.to_owned() } else { origin };
+        Self { file, name: label.clone(), shift: 0, label, end: None, starts: Vec::new() }
+    }
+}
+
+/// The known lines of all logs, and what they say about the cluster.
+#[derive(Debug)]
+pub struct Cluster {
+    /// The product.
+    pub software: Software,
+    /// The product's release, if a log states it.
+    pub release: Option<String>,
+    /// The authors of the logs that have a known line.
+    pub writers: Vec<Writer>,
+    /// The events in the order of time.
+    pub events: Vec<Event>,
+    /// The time before which events were dropped, because there were too many.
+    pub cutoff: Option<Millis>,
+    /// The names of all nodes that the logs mention.
+    pub members: BTreeSet<String>,
+    /// The names of the Consul or Nomad servers.
+    pub servers: BTreeSet<String>,
+}
+
+impl Cluster {
+    pub(crate) fn new(
+        software: Software,
+        writers: Vec<Writer>,
+        mut events: Vec<Event>,
+        cutoff: Option<Millis>,
+    ) -> Self {
+        events.sort_by_key(|event| (event.writer, event.time));
+        let releases = events.iter().filter(|event| event.message == Message::Release);
+        let release = releases.map(|e| e.value.trim_matches(['\'', 'v']).to_owned()).find(|text| {
+            text.split('.').count() == 3 && text.chars().all(|c| c.is_ascii_digit() || c == '.')
+        });
+        let (members, servers) = Default::default();
+        let mut cluster = Self { software, release, writers, events, cutoff, members, servers };
+        cluster.mark_wan();
+        cluster.find_starts();
+        cluster.align_clocks();
+        cluster.events.sort_by_key(|event| event.time);
+        cluster.name_nodes();
+        cluster
+    }
+
+    /// Returns the name of an event's writer.
+    pub fn author(&self, event: &Event) -> &str {
+        &self.writers[event.writer].name
+    }
+
+    /// Returns a node's name for people. Alertmanager's names are random, so it uses the log's name.
+    pub fn label<'a>(&'a self, node: &'a str) -> &'a str {
+        let writer = self.writers.iter().find(|writer| writer.name == node);
+        writer.filter(|_| self.software == Software::Alertmanager).map_or(node, |own| &own.label)
+    }
+
+    /// Returns whether the logs have timestamps.
+    pub fn has_times(&self) -> bool {
+        self.writers.iter().any(|writer| writer.end.is_some())
+    }
+
+    /// Returns the product's default probe interval.
+    pub(crate) const fn probe_interval(&self) -> Millis {
+        match self.software {
+            Software::Nomad | Software::Mimir | Software::Loki | Software::Tempo => 5 * SECOND,
+            _ => SECOND,
+        }
+    }
+
+    /// Gives the members of Consul's WAN pool, `NAME.DATACENTER`, their names in the LAN pool.
+    fn mark_wan(&mut self) {
+        let names = self.events.iter().filter(|e| !e.is_wan).map(|e| e.node.clone());
+        let names: BTreeSet<String> = names.collect();
+        for event in self.events.iter_mut().filter(|_| self.software == Software::Consul) {
+            let short = event.node.rsplit_once('.').map(|parts| parts.0);
+            if let Some(short) = short.filter(|short| names.contains(*short)) {
+                (event.node, event.is_wan) = (short.to_owned(), true);
+            }
+        }
+    }
+
+    /// Finds the starts of each process, and its name, which is the first that it logs as joined.
+    fn find_starts(&mut self) {
+        let is_join = |event: &&Event| event.message == Message::Joined && !event.is_wan;
+        for events in self.events.chunk_by(|a, b| a.writer == b.writer) {
+            let writer = &mut self.writers[events[0].writer];
+            let is_start = |event: &&Event| {
+                matches!(event.message, Message::Started | Message::InitialConfiguration)
+            };
+            let mut starts: Vec<Millis> = events.iter().filter(is_start).map(|e| e.time).collect();
+            starts.dedup_by(|later, first| *later - *first <= SAME_TIME);
+            let first_join = |start: &Millis| {
+                let later = &events[events.partition_point(|e| e.time < start - SAME_TIME)..];
+                later.iter().take_while(|e| e.time < start + 10 * SECOND).find(is_join)
+            };
+            if let Some(own) = starts.iter().rev().find_map(first_join) {
+                writer.name.clone_from(&own.node);
+            }
+            starts.extend(events.iter().filter(is_join).filter(|e| e.node == writer.name).map(|e| e.time));
+            starts.sort_unstable();
+            starts.dedup_by(|later, first| *later - *first <= SAME_TIME);
+            writer.starts = starts;
+        }
+    }
+
+    /// Shifts each log by the difference at which most of its joins and failures match those of the
+    /// logs before it. The longest log is first.
+    fn align_clocks(&mut self) {
+        let mut logs: Vec<_> = self.events.chunk_by_mut(|a, b| a.writer == b.writer).collect();
+        logs.sort_by_key(|events| Reverse(events.len()));
+        let mut known: BTreeMap<(Message, String), Vec<Millis>> = BTreeMap::new();
+        for events in logs {
+            let writer = &mut self.writers[events[0].writer];
+            // A process that starts logs all members as joined, however old they are.
+            let is_change = |event: &&Event| {
+                let is_new = |start: &Millis| (event.time - start).abs() <= SAME_TIME;
+                matches!(event.message, Message::Joined | Message::Failed | Message::Left | Message::Gone | Message::NewLeader)
+                    && !event.is_wan
+                    && (event.node == writer.name || !writer.starts.iter().any(is_new))
+            };
+            let changes: Vec<_> =
+                events.iter().filter(is_change).map(|e| ((e.message, e.node.clone()), e.time)).collect();
+            let differences = changes.iter().flat_map(|(key, time)| {
+                known.get(key).into_iter().flatten().map(move |other| other - time)
+            });
+            writer.shift = most_common_difference(differences.collect());
+            for (key, time) in changes {
+                let times = known.entry(key).or_default();
+                let time = time + writer.shift;
+                let is_new = times.iter().all(|other| (other - time).abs() > SAME_TIME);
+                times.extend((is_new && times.len() < MAX_COMPARED).then_some(time));
+            }
+            let own = writer.starts.iter_mut().chain(&mut writer.end);
+            own.chain(events.iter_mut().map(|e| &mut e.time)).for_each(|time| *time += writer.shift);
+        }
+    }
+
+    /// Names the nodes that lines give only by address, and the writers that did not log their start.
+    fn name_nodes(&mut self) {
+        use Message::*;
+        let mut names: BTreeMap<String, Vec<(Millis, String)>> = BTreeMap::new();
+        let mut fallbacks: BTreeMap<usize, &Event> = BTreeMap::new();
+        for event in self.events.iter().filter(|event| !event.is_wan) {
+            // A failed fallback ping has the address, and the result of the probe follows it.
+            let probe = fallbacks.remove(&event.writer).filter(|probe| event.time - probe.time <= SECOND);
+            let addresses = match event.message {
+                Suspect | UdpFailed => [probe.map_or("", |probe| &probe.address), ""],
+                Conflict | Moved => [&event.address, &event.other].map(String::as_str),
+                _ => [&event.address, ""],
+            };
+            fallbacks.extend((event.message == FallbackFailed).then_some((event.writer, event)));
+            for address in addresses.into_iter().filter(|a| !a.is_empty() && !event.node.is_empty()) {
+                let known = names.entry(address.to_owned()).or_default();
+                let is_new = known.last().is_none_or(|last| last.1 != event.node);
+                known.extend(is_new.then(|| (event.time, event.node.clone())));
+            }
+        }
+        let name_at = |address: &str, time: Millis| {
+            let known = names.get(address)?;
+            Some(&known[known.partition_point(|(since, _)| *since <= time).max(1) - 1].1)
+        };
+        let is_member = |e: &&Event| matches!(e.message, Joined | Failed | Left | Gone | Suspect | Marked | Refuted | UdpFailed | SyncFailed | Conflict);
+        self.members = self.events.iter().filter(is_member).map(|e| e.node.clone()).collect();
+        for event in &mut self.events {
+            let own = match event.message {
+                Follower | Elected => &event.address,
+                FallbackFailed | VoteFailed | ReplicationFailed => &event.other,
+                _ => "",
+            };
+            let writer = &mut self.writers[event.writer];
+            if !self.members.contains(&writer.name) {
+                let is_long_form = |name: &&String| name.split('.').next() == Some(&writer.label);
+                let found = name_at(own, event.time).or_else(|| self.members.range(writer.label.clone()..).take(8).find(is_long_form));
+                writer.name = found.unwrap_or(&writer.name).clone();
+            }
+            if event.node.is_empty() {
+                event.node = name_at(&event.address, event.time).unwrap_or(&event.address).clone();
+            }
+        }
+        for event in &mut self.events {
+            let author = &self.writers[event.writer].name;
+            match event.message {
+                Follower | Elected | InitialConfiguration => event.node.clone_from(author),
+                Started | Stopping | SteppedDown | NoPeers | NotVoter => event.node.clone_from(author),
+                _ => {}
+            }
+            if matches!(event.message, Server | Follower | Elected | InitialConfiguration | NewLeader) {
+                self.servers.insert(event.node.clone());
+            }
+        }
+        // With several logs, a writer that no line names may be any of the members.
+        if let [writer] = &self.writers[..] {
+            self.members.insert(writer.name.clone());
+        }
+    }
+}
+
+/// Returns the middle of the largest cluster of differences, unless no difference fits as well.
+fn most_common_difference(mut all: Vec<Millis>) -> Millis {
+    all.sort_unstable();
+    let near = |center: Millis| {
+        let [from, to] = [-SAME_TIME, SAME_TIME + 1].map(|end| all.partition_point(|d| *d < center + end));
+        &all[from..to]
+    };
+    let best = all.iter().map(|d| near(*d)).max_by_key(|some| (some.len(), Reverse(some[0].abs())));
+    match best {
+        // A node that was isolated learns of a change late, so one match proves little.
+        Some(best) if best.len() > 2 * near(0).len() + 1 => best[best.len() / 2],
+        Some([only]) if only.abs() > 600 * SECOND => *only,
+        _ => 0,
+    }
+}

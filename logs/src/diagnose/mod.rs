@@ -1,0 +1,194 @@
+//! Splits the events into incidents, and finds the cause of each.
+//!
+//! The rules run in order, from those that one line decides to those that weigh many. A rule that
+//! cannot tell causes apart returns all of them.
+
+mod probes;
+mod raft;
+mod routine;
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use wavetank::operator::Message::{self, *};
+
+use crate::{Cause, Cluster, Event, Millis, SECOND, reader::Failure};
+
+/// The time without a sign of trouble that ends an incident.
+const QUIET: Millis = 120 * SECOND;
+/// The time before and after an incident in which routine events can explain it.
+const CONTEXT: Millis = 60 * SECOND;
+const MAX_EVIDENCE: usize = 4;
+
+/// The messages that name their cause, whatever else the logs have.
+const DECISIVE: [(Message, &[Cause]); 3] = [
+    (SeveralBootstrap, &[Cause::SeveralBootstrap]),
+    (DuplicateId, &[Cause::RefusedMerge]),
+    (RingForeign, &[Cause::ForeignCluster]),
+];
+
+/// The candidates for messages that no rule explains, the most telling message first.
+const REMAINING: [(Message, &[Cause]); 24] = [
+    (ResolveFailed, &[Cause::Discovery]),
+    (JoinFailed, &[Cause::FailedJoin]),
+    (Undecryptable, &[Cause::WrongKey]),
+    (HandlerQueueFull, &[Cause::FullQueue]),
+    (QueueOverflow, &[Cause::FullQueue]),
+    (StateTooLarge, &[Cause::FullQueue]),
+    (CandidateRemoved, &[Cause::NoVote]),
+    (SteppedDown, &[Cause::IsolatedLeader, Cause::FrozenLeader, Cause::LostQuorum]),
+    (LeaderTimeout, &[Cause::StoppedLeader, Cause::FrozenLeader, Cause::IsolatedLeader]),
+    (NewerTerm, &[Cause::HigherTerm, Cause::FrozenLeader, Cause::IsolatedLeader]),
+    (VoteFailed, &[Cause::LostQuorum, Cause::Partition, Cause::NewAddresses]),
+    (ReplicationFailed, &[Cause::Stopped, Cause::Frozen, Cause::BlockedRpc]),
+    (RpcFailed, &[Cause::BlockedRpc, Cause::Stopped]),
+    (ElectionTimeout, &[Cause::LostQuorum, Cause::Partition]),
+    (NoServers, &[Cause::NoServers]),
+    (NoLeader, &[Cause::LostQuorum, Cause::StoppedLeader, Cause::LeaderFailedInGossip]),
+    (NoPath, &[Cause::FailedJoin, Cause::Partition]),
+    (RingLeftover, &[Cause::NoAutoForget]),
+    (RingQuorumLost, &[Cause::InstancesDown, Cause::NoAutoForget, Cause::SmallRing]),
+    (RingEmpty, &[Cause::FailedJoin, Cause::Discovery]),
+    (NotifyFailed, &[Cause::FailingReceiver]),
+    (KeepaliveFailed, &[Cause::Frozen, Cause::Partition]),
+    (HeartbeatMissed, &[Cause::Frozen, Cause::Partition, Cause::Stopped]),
+    (LockLost, &[Cause::LostQuorum, Cause::Frozen, Cause::Partition]),
+];
+
+/// A period of trouble, and its cause.
+#[derive(Clone, Debug)]
+pub struct Incident<'a> {
+    /// The likely cause, or two or three candidates if the logs cannot decide.
+    pub causes: Vec<Cause>,
+    /// The nodes that the cause applies to. It is empty for the whole cluster or an unknown node.
+    pub nodes: Vec<&'a str>,
+    /// The lines that support the cause.
+    pub evidence: Vec<&'a Event>,
+    /// The events that are signs of trouble, in the order of time. There is at least one.
+    pub trouble: Vec<&'a Event>,
+    /// All events from shortly before the first of them to shortly after the last.
+    pub(crate) context: &'a [Event],
+    pub(crate) cluster: &'a Cluster,
+}
+
+/// The result of a rule: the causes, their nodes, and the kinds of message that support them.
+struct Finding<'a>(Vec<Cause>, Vec<&'a str>, &'static [Message]);
+
+impl Cluster {
+    /// Returns the incidents, the worst first. Starts, graceful leaves and restarts are not incidents.
+    pub fn incidents(&self) -> Vec<Incident<'_>> {
+        let trouble = routine::trouble(self);
+        let incident = |events: &[_]| Incident::new(self, events).diagnosed();
+        let mut all: Vec<_> = trouble.chunk_by(|a, b| b.time - a.time <= QUIET).filter_map(incident).collect();
+        all.sort_by_cached_key(|incident| {
+            let has = |messages| incident.of(messages).next().is_some();
+            Reverse((has(&[ElectionTimeout, NoLeader]), has(&[Failed, Marked]), incident.trouble.len()))
+        });
+        all
+    }
+}
+
+impl<'a> Incident<'a> {
+    fn new(cluster: &'a Cluster, events: &[&'a Event]) -> Self {
+        // A fault of a server shows in both of its pools.
+        let has_lan = events.iter().any(|e| !e.is_wan && matches!(e.message, Suspect | UdpFailed | Failed));
+        let trouble = events.iter().copied().filter(|event| !(event.is_wan && has_lan)).collect();
+        let [from, to] = [events[0].time - CONTEXT, events[events.len() - 1].time + CONTEXT]
+            .map(|time| cluster.events.partition_point(|event| event.time < time));
+        let (causes, nodes, evidence) = Default::default();
+        Self { causes, nodes, evidence, trouble, context: &cluster.events[from..to], cluster }
+    }
+
+    /// Returns the times of the first and the last sign of trouble.
+    pub fn period(&self) -> [Millis; 2] {
+        [self.trouble[0].time, self.trouble[self.trouble.len() - 1].time]
+    }
+
+    /// Returns the nodes of the cause whose logs are missing.
+    pub fn missing_logs(&self) -> Vec<&'a str> {
+        self.nodes.iter().copied().filter(|node| !self.has_log(node)).collect()
+    }
+
+    /// Returns the signs of trouble with one of these messages.
+    pub(crate) fn of<'b>(&'b self, messages: &'b [Message]) -> impl DoubleEndedIterator<Item = &'a Event> + Clone + 'b {
+        self.trouble.iter().copied().filter(|event| messages.contains(&event.message))
+    }
+
+    /// Like [`Self::of`], but includes the routine events.
+    pub(crate) fn around<'b>(&'b self, messages: &'b [Message]) -> impl DoubleEndedIterator<Item = &'a Event> + Clone + 'b {
+        self.context.iter().filter(|event| messages.contains(&event.message) && !event.is_wan)
+    }
+
+    fn author(&self, event: &Event) -> &'a str {
+        self.cluster.author(event)
+    }
+
+    fn has_log(&self, node: &str) -> bool {
+        self.cluster.writers.iter().any(|writer| writer.name == node)
+    }
+
+    fn diagnosed(mut self) -> Option<Self> {
+        let Finding(causes, mut nodes, messages) = self
+            .listed(&DECISIVE)
+            .or_else(|| self.mismatch())
+            .or_else(|| raft::diagnose(&self))
+            .or_else(|| self.identity())
+            .or_else(|| probes::diagnose(&self).map(|found| raft::of_leader(&self, found)))
+            .or_else(|| self.listed(&REMAINING))?;
+        nodes.retain(|node| !node.is_empty());
+        nodes.sort_unstable();
+        nodes.dedup();
+        let is_about = |e: &&Event| nodes.contains(&&*e.node) || nodes.contains(&self.author(e));
+        let first = |message: &Message| {
+            let wanted = std::slice::from_ref(message);
+            let mut all = self.of(wanted).chain(self.around(wanted).rev());
+            all.clone().find(is_about).or_else(|| all.next())
+        };
+        let fallback = self.of(&[]).chain(self.trouble.first().copied());
+        let mut evidence: Vec<_> = messages.iter().filter_map(first).take(MAX_EVIDENCE).collect();
+        evidence.extend(fallback.filter(|_| messages.is_empty()));
+        evidence.sort_by_key(|event| event.time);
+        (self.causes, self.nodes, self.evidence) = (causes, nodes, evidence);
+        Some(self)
+    }
+
+    /// Returns the causes of the first message in a table that occurs.
+    fn listed(&self, table: &'static [(Message, &[Cause])]) -> Option<Finding<'a>> {
+        table.iter().find_map(|(message, causes)| {
+            let messages = std::slice::from_ref(message);
+            let event = self.of(messages).next()?;
+            Some(Finding(causes.to_vec(), vec![&event.node], messages))
+        })
+    }
+
+    /// Finds a node whose key or label differs from the others'.
+    fn mismatch(&self) -> Option<Finding<'a>> {
+        let is_key = |e: &&Event| e.message == Undecryptable || e.failure == Failure::Key;
+        let keys: Vec<_> = self.trouble.iter().copied().filter(is_key).collect();
+        let (cause, events, messages): (_, _, &[_]) = if keys.is_empty() {
+            (Cause::WrongLabel, self.of(&[WrongLabel]).collect(), &[WrongLabel, Suspect])
+        } else {
+            (Cause::WrongKey, keys, &[Undecryptable, JoinFailed, FallbackFailed])
+        };
+        // A few stray packets, as from a port scanner, do not explain other trouble.
+        let is_member = |event: &&Event| self.cluster.members.contains(&event.node);
+        if events.is_empty() || !events.iter().any(is_member) && 2 * events.len() < self.of(&[Suspect]).count() {
+            return None;
+        }
+        let is_joiner = |event: &&&Event| event.message == JoinFailed;
+        let joiner = events.iter().find(is_joiner).map(|event| self.author(event));
+        let pairs = events.iter().filter(|e| !e.node.is_empty()).map(|e| [self.author(e), &e.node]);
+        let node = joiner.or_else(|| probes::center(&pairs.collect::<Vec<_>>()));
+        Some(Finding(vec![cause], Vec::from_iter(node), messages))
+    }
+
+    /// Finds a name or an address that two processes had.
+    fn identity(&self) -> Option<Finding<'a>> {
+        let names = |message| self.of(&[message]).map(|e| &*e.node).collect::<BTreeSet<_>>();
+        let (cause, names, messages): (_, _, &[_]) = match (names(Conflict), names(Misaddressed)) {
+            (names, _) if !names.is_empty() => (Cause::ReusedName, names, &[Conflict, Failed]),
+            (_, names) if !names.is_empty() => (Cause::ReusedAddress, names, &[Misaddressed, Failed]),
+            _ => return None,
+        };
+        Some(Finding(vec![cause], names.into_iter().collect(), messages))
+    }
+}

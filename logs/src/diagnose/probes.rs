@@ -1,0 +1,277 @@
+//! Finds out why probes failed, from who suspected whom and how their TCP connections ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wavetank::operator::Message::{self, *};
+
+use super::{Finding, Incident};
+use crate::{
+    Cause::{self, *},
+    Event, Millis, SECOND,
+    reader::Failure,
+};
+
+/// The fraction of the failed probes that one node must be part of to be their cause.
+const MOST: f64 = 0.85;
+/// The number of probe intervals that a node with poor local health takes for one probe, plus one.
+const SLOWEST_PROBE: Millis = 9;
+/// The messages about a node that its writer could not reach.
+const FAILED: &[Message] = &[Suspect, UdpFailed, SyncFailed];
+const DOWN: &[Message] = &[Suspect, ReplicationFailed, SyncFailed, VoteFailed, Failed];
+
+/// Returns the node that is in most of the pairs of a writer and a peer, and prefers a peer.
+pub(super) fn center<'a>(pairs: &[[&'a str; 2]]) -> Option<&'a str> {
+    let mut counts: BTreeMap<&str, [usize; 2]> = BTreeMap::new();
+    for [writer, peer] in pairs {
+        counts.entry(writer).or_default()[0] += 1;
+        counts.entry(peer).or_default()[1] += 1;
+    }
+    let is_most = |count: usize| count as f64 >= MOST * pairs.len() as f64;
+    let enough = counts.into_iter().filter(|(_, [by, about])| is_most(by + about));
+    enough.max_by_key(|(_, [by, about])| (is_most(*about), by + about, *about)).map(|(node, _)| node)
+}
+
+pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
+    let pair = |event: &'a Event| [incident.author(event), &*event.node];
+    let mut pairs: Vec<_> = incident.of(FAILED).map(pair).collect();
+    if pairs.is_empty() {
+        pairs.extend(incident.of(&[Failed, Marked, FallbackFailed]).map(pair));
+    }
+    if pairs.is_empty() {
+        let node = incident.author(incident.of(&[Refuted]).next()?);
+        return Some(Finding(vec![Frozen, LossyPath, Partition], vec![node], &[Refuted]));
+    }
+    Some(match center(&pairs) {
+        Some(node) => Suspected::new(incident, node).diagnose(),
+        None => widespread(incident, &pairs),
+    })
+}
+
+/// Returns whether UDP failed for nearly every probe, given how many probes there are per interval.
+fn is_constant(incident: &Incident<'_>, events: &[&Event], probes: f64) -> bool {
+    let [first, .., last] = events else { return false };
+    let intervals = (last.time - first.time) as f64 / incident.cluster.probe_interval() as f64;
+    events.len() >= 5 && events.len() as f64 >= 0.6 * probes * intervals
+}
+
+/// The evidence about the one node that the failed probes have in common.
+struct Suspected<'a, 'b> {
+    incident: &'b Incident<'a>,
+    node: &'a str,
+    /// The signs of trouble in its own log, and those about it in other logs.
+    own: Vec<&'a Event>,
+    about: Vec<&'a Event>,
+}
+
+fn only<'a>(events: &[&'a Event], message: Message) -> Vec<&'a Event> {
+    events.iter().copied().filter(|event| event.message == message).collect()
+}
+
+impl<'a, 'b> Suspected<'a, 'b> {
+    fn new(incident: &'b Incident<'a>, node: &'a str) -> Self {
+        let all = incident.trouble.iter().copied();
+        let (own, mut about): (_, Vec<_>) = all.partition(|event| incident.author(event) == node);
+        about.retain(|event| event.node == node);
+        Self { incident, node, own, about }
+    }
+
+    fn failures(events: &[&Event], failure: Failure) -> usize {
+        events.iter().filter(|event| event.failure == failure).count()
+    }
+
+    fn found(&self, causes: &[Cause], messages: &'static [Message]) -> Finding<'a> {
+        Finding(causes.to_vec(), vec![self.node], messages)
+    }
+
+    fn diagnose(&self) -> Finding<'a> {
+        let [suspected, udp] = [Suspect, UdpFailed].map(|message| only(&self.about, message).len());
+        let [suspects, own_udp] = [Suspect, UdpFailed].map(|message| only(&self.own, message).len());
+        let silent = Self::failures(&only(&self.about, FallbackFailed), Failure::Silent);
+        let is_dead = !only(&self.about, Failed).is_empty() || !only(&self.about, Marked).is_empty();
+        if self.has_restarted() || Self::failures(&self.about, Failure::Refused) > 0 && suspects < 2 {
+            return self.found(&[Stopped], &[Suspect, ReplicationFailed, SyncFailed, VoteFailed, Failed, Started]);
+        } else if 10 * (suspected + suspects) <= udp + own_udp && !is_dead && silent == 0 {
+            return self.without_suspicions();
+        } else if self.about.is_empty() {
+            return self.seen_from_inside();
+        }
+        let has_log = self.incident.has_log(self.node);
+        let is_mixed = 5 * (udp + own_udp) >= suspected + suspects && udp + own_udp >= 3;
+        match () {
+            () if silent > 0 && 2 * silent >= suspected && !is_mixed && (has_log && 3 * suspects <= suspected || udp == 0 && silent >= suspected) => {
+                self.found(&[Frozen], &[FallbackFailed, Suspect, Failed, Refuted])
+            }
+            () if silent > 0 && 10 * silent >= 7 * suspected && has_log && Self::failures(&self.own, Failure::Silent) * 3 < silent => {
+                self.found(&[Starved], &[FallbackFailed, UdpFailed, Suspect, Refuted])
+            }
+            // Its own connections work, and none reaches it.
+            () if udp == 0 && silent == 0 && (own_udp >= 3.max(2 * suspects) || suspects == 0 && only(&self.own, Refuted).len() >= 2) => {
+                let causes: &[_] = if self.fails_since_join() { &[UnreachableAddress] } else { &[OneWay, UnreachableAddress] };
+                self.found(causes, &[Suspect, SyncFailed, UdpFailed, Refuted])
+            }
+            () if is_mixed && has_log => self.found(&[LossyPath], &[UdpFailed, FallbackFailed, Suspect, Refuted]),
+            () if silent > 0 || udp > 0 && !is_dead => self.found(&[LossyPath, Starved, Frozen], &[UdpFailed, FallbackFailed, Suspect]),
+            () if has_log => self.with_both_sides(),
+            () => self.seen_from_outside(),
+        }
+    }
+
+    /// Returns whether the node's process started again after the first sign of trouble.
+    fn has_restarted(&self) -> bool {
+        let [from, until] = self.incident.period();
+        let first = self.about.first().map_or(from, |event| event.time);
+        let own = self.incident.cluster.writers.iter().filter(|writer| writer.name == self.node);
+        own.flat_map(|writer| writer.starts.iter().enumerate()).any(|(earlier, start)| {
+            let since = if earlier > 0 { first - 5 * SECOND } else { first };
+            (since..until + 60 * SECOND).contains(start)
+        })
+    }
+
+    /// Returns whether the trouble began when the node first joined.
+    fn fails_since_join(&self) -> bool {
+        let mut joins = self.incident.cluster.events.iter().filter(|e| e.message == Joined && e.node == self.node);
+        let limit = 2 * SLOWEST_PROBE * self.incident.cluster.probe_interval();
+        joins.next().is_some_and(|join| (0..limit).contains(&(self.incident.period()[0] - join.time)))
+    }
+
+    /// Only one protocol failed, so the node stayed alive.
+    fn without_suspicions(&self) -> Finding<'a> {
+        let (own, about) = (only(&self.own, UdpFailed), only(&self.about, UdpFailed));
+        let cluster = self.incident.cluster;
+        let observers: BTreeSet<_> = about.iter().map(|event| event.writer).collect();
+        let probes = observers.len() as f64 / cluster.members.len().saturating_sub(1).max(1) as f64;
+        let syncs = only(&self.about, SyncFailed).len() + only(&self.own, SyncFailed).len();
+        match own.len() + about.len() {
+            _ if is_constant(self.incident, &own, 1.0) || is_constant(self.incident, &about, probes) => self.found(&[ClosedUdp], &[UdpFailed]),
+            0 if syncs > 1 => self.found(&[ClosedTcp], &[SyncFailed]),
+            0 => self.found(&[ClosedTcp, LossyPath, Frozen], &[SyncFailed]),
+            5.. if !own.is_empty() && !about.is_empty() => self.found(&[LossyPath], &[UdpFailed]),
+            _ => self.found(&[ClosedUdp, LossyPath, Loss], &[UdpFailed]),
+        }
+    }
+
+    /// The node suspects several peers, and no other log mentions it.
+    fn seen_from_inside(&self) -> Finding<'a> {
+        let [suspects, udp] = [Suspect, UdpFailed].map(|message| only(&self.own, message));
+        let peers: BTreeSet<&str> = suspects.iter().map(|event| &*event.node).collect();
+        let refused = self.own.iter().filter(|event| event.failure == Failure::Refused);
+        let refused: BTreeSet<&str> = refused.map(|event| &*event.node).collect();
+        let silent = Self::failures(&self.own, Failure::Silent);
+        match () {
+            () if peers.is_subset(&refused) && !peers.is_empty() => Finding(vec![Stopped], peers.into_iter().collect(), DOWN),
+            () if udp.len() >= 3.max(2 * suspects.len()) => self.found(&[OneWay, UnreachableAddress, Loss], &[UdpFailed, Refuted]),
+            () if 3 * (udp.len() + silent) >= suspects.len() => self.found(&[Loss, LossyPath, Starved], &[Suspect, UdpFailed, FallbackFailed, Refuted]),
+            () if self.hears_during_outage() => self.found(&[OneWay], &[Suspect, Refuted, Failed]),
+            // It is silent to all peers if it is the one that is isolated.
+            () if peers.len() + 1 >= self.incident.cluster.members.len().min(6) => self.found(&[Partition, OneWay], DOWN),
+            () => Finding(vec![Partition, OneWay, Stopped], peers.into_iter().collect(), DOWN),
+        }
+    }
+
+    /// The other nodes suspect the node, and its own log is missing.
+    fn seen_from_outside(&self) -> Finding<'a> {
+        if !only(&self.about, Refuted).is_empty() {
+            self.found(&[OneWay, Partition], &[Suspect, Refuted, Failed])
+        } else if only(&self.about, Suspect).is_empty() {
+            self.found(&[Stopped, Frozen, Partition], &[Marked, Failed])
+        } else if self.fails_since_join() && self.has_returned() {
+            self.found(&[UnreachableAddress, OneWay, Stopped], DOWN)
+        } else {
+            self.found(&[Stopped, Partition, OneWay], DOWN)
+        }
+    }
+
+    /// The other nodes suspect the node, and its own log is there.
+    fn with_both_sides(&self) -> Finding<'a> {
+        let suspects = only(&self.own, Suspect);
+        let is_checkable = suspects.iter().filter(|event| self.incident.has_log(&event.node)).count() >= 2;
+        match () {
+            () if self.own.is_empty() && !self.has_returned() && !only(&self.about, Failed).is_empty() => self.found(&[Stopped], DOWN),
+            () if suspects.is_empty() && self.own.is_empty() => self.found(&[Stopped, Frozen, LossyPath], DOWN),
+            () if suspects.is_empty() => self.found(&[Frozen, OneWay, LossyPath], &[Suspect, Refuted]),
+            () if self.hears_during_outage() || self.is_heard_during_outage() => self.found(&[OneWay], &[Suspect, Refuted, Failed]),
+            () if is_checkable && self.outages().iter().any(|[from, to]| to - from >= self.slowest()) => self.found(&[Partition], DOWN),
+            () => self.found(&[Partition, OneWay], DOWN),
+        }
+    }
+
+    fn has_returned(&self) -> bool {
+        let [from, _] = self.incident.period();
+        self.incident.around(&[Joined]).any(|event| event.node == self.node && event.time > from)
+    }
+
+    fn slowest(&self) -> Millis {
+        SLOWEST_PROBE * self.incident.cluster.probe_interval()
+    }
+
+    /// Returns the periods in which all of the node's own probes failed.
+    fn outages(&self) -> Vec<[Millis; 2]> {
+        let suspects = only(&self.own, Suspect);
+        let runs = suspects.chunk_by(|a, b| b.time - a.time <= self.slowest());
+        runs.map(|run| [run[0].time, run[run.len() - 1].time]).collect()
+    }
+
+    /// Returns whether any event is so early in an outage that the network cannot have recovered.
+    fn is_during_outage(&self, events: &[&Event]) -> bool {
+        let early = |[from, to]: &[Millis; 2]| from - SECOND..to - self.slowest();
+        self.outages().iter().map(early).any(|period| events.iter().any(|e| period.contains(&e.time)))
+    }
+
+    /// Returns whether the node received suspicions of itself while its probes failed.
+    fn hears_during_outage(&self) -> bool {
+        self.is_during_outage(&only(&self.own, Refuted))
+    }
+
+    /// Returns whether other nodes received the node's suspicions while its probes failed.
+    fn is_heard_during_outage(&self) -> bool {
+        self.is_during_outage(&only(&self.about, Refuted))
+    }
+}
+
+/// Diagnoses failed probes that have no node in common.
+fn widespread<'a>(incident: &Incident<'a>, pairs: &[[&'a str; 2]]) -> Finding<'a> {
+    let [suspects, udp] = [Suspect, UdpFailed].map(|message| only(&incident.trouble, message));
+    let writers: BTreeSet<&str> = pairs.iter().map(|pair| pair[0]).collect();
+    let peers: BTreeSet<&str> = pairs.iter().map(|pair| pair[1]).collect();
+    let whole = |causes: &[Cause], messages| Finding(causes.to_vec(), Vec::new(), messages);
+    if 10 * suspects.len() <= udp.len() && is_constant(incident, &udp, writers.len() as f64) {
+        return whole(&[ClosedUdp], &[UdpFailed]);
+    } else if suspects.is_empty() && udp.is_empty() && incident.of(&[Failed, Marked]).next().is_none() {
+        return whole(&[ClosedTcp, Loss], &[SyncFailed]);
+    } else if writers.is_disjoint(&peers) && udp.is_empty() {
+        // Several nodes are down, or on the other side of a partition.
+        let each = peers.iter().take(20).map(|node| Suspected::new(incident, node).diagnose());
+        let mut causes: Vec<Cause> = Vec::new();
+        for cause in each.flat_map(|found| found.0) {
+            causes.extend((!causes.contains(&cause) && causes.len() < 3).then_some(cause));
+        }
+        return Finding(causes, peers.into_iter().collect(), DOWN);
+    }
+    let silent = Suspected::failures(&incident.trouble, Failure::Silent);
+    match smaller_side(pairs) {
+        Some(side) if 5 * (udp.len() + silent) < suspects.len() => Finding(vec![Partition], side, DOWN),
+        Some(side) if udp.len() >= 10 * suspects.len().max(1) => Finding(vec![ClosedUdp, LossyPath], side, &[UdpFailed]),
+        _ if udp.len() + silent == 0 => whole(&[Partition, Loss], DOWN),
+        _ if udp.is_empty() => whole(&[Frozen, Starved, Loss], &[FallbackFailed, Suspect, Refuted]),
+        _ => whole(&[Loss], &[UdpFailed, FallbackFailed, Suspect, Refuted]),
+    }
+}
+
+/// Splits the nodes into two sides, so that most pairs have one node on each. Returns the smaller.
+fn smaller_side<'a>(pairs: &[[&'a str; 2]]) -> Option<Vec<&'a str>> {
+    let mut sides = BTreeMap::from([(pairs[0][0], false)]);
+    // Each pass reaches the nodes that are one pair further away.
+    for [a, b] in pairs.iter().cycle().take(4 * pairs.len()) {
+        for (known, new) in [(a, b), (b, a)] {
+            if let Some(&side) = sides.get(known) {
+                sides.entry(new).or_insert(!side);
+            }
+        }
+    }
+    let crosses = |[a, b]: &&[&str; 2]| sides.get(a).is_some_and(|side| sides.get(b) != Some(side));
+    let is_split = pairs.iter().filter(crosses).count() as f64 >= MOST * pairs.len() as f64;
+    let [one, other] = [false, true].map(|wanted| {
+        sides.iter().filter(|(_, side)| **side == wanted).map(|(node, _)| *node).collect::<Vec<_>>()
+    });
+    is_split.then_some(if one.len() <= other.len() { one } else { other })
+}

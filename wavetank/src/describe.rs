@@ -350,6 +350,10 @@ pub fn what(entry: &Entry, plan: &Plan) -> String {
             }
         },
         Action::Pause { who: w } => format!("pause {}", who(w)),
+        Action::Starve { who: w, severity } => {
+            format!("starve {} of CPU {} of the time", who(w), percent(severity.share()))
+        }
+        Action::BadAddress { who: w } => format!("advertise an unreachable address on {}", who(w)),
         Action::Slow { who: w, service, cpu } => {
             let service = (*service > 0).then(|| format!(" by {} per message", duration(*service)));
             let cpu_share = || format!(" with {} of a CPU", percent(f64::from(*cpu) / 1e6));

@@ -264,6 +264,8 @@ fn selector(action: &Action) -> Option<&Selector> {
         | Action::Update { who, .. }
         | Action::SetConfig { who, .. }
         | Action::Pause { who }
+        | Action::Starve { who, .. }
+        | Action::BadAddress { who }
         | Action::Slow { who, .. }
         | Action::Clock { who, .. }
         | Action::Serf { who, .. }

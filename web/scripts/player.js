@@ -111,7 +111,7 @@ export class Player {
     this.messages.show(this.views);
     this.packetKey.hidden = !this.views.senders.some(Boolean);
     this.leftKey.hidden = !this.views.changes.some((change) => STATES[change & 15] === "left");
-    this.pausedKey.hidden = !replay.acts.some(({ action }) => action === "pause");
+    this.pausedKey.hidden = !replay.acts.some(({ action }) => ["pause", "starve"].includes(action));
     this.asked = null;
     this.goto(fresh ? this.locks.overlapTime() ?? this.roles.outageTime() ?? this.halfway() ?? this.timeline.busiestTime() : Math.min(now, this.views.end));
     this.describeView();

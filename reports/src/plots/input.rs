@@ -118,7 +118,7 @@ fn suspicion_range(plan: &Plan, running: u32) -> Option<(Nanos, Nanos)> {
 /// repeat could extend it.
 fn only_partition_duration(plan: &Plan) -> Option<Nanos> {
     let can_partition = |entry: &&Entry| match &entry.action {
-        Action::Partition { .. } | Action::Block { .. } => true,
+        Action::Partition { .. } | Action::Block { .. } | Action::BadAddress { .. } => true,
         Action::Fault { fault: PathFault::Loss(loss), .. } => mean_loss(loss) >= 1.0,
         _ => false,
     };

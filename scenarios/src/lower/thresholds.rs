@@ -113,7 +113,7 @@ fn sample_source(metric: &Metric) -> Option<SampleSource> {
     // Any event that can partition the cluster and then heal it.
     let heals = |e: &Entry| match &e.action {
         Action::SetConfig { .. } => true,
-        Action::Partition { .. } => e.duration.is_some(),
+        Action::Partition { .. } | Action::BadAddress { .. } => e.duration.is_some(),
         Action::Block { transport, .. } => {
             e.duration.is_some() && *transport != Some(Transport::Tcp)
         }

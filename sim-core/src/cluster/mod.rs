@@ -26,6 +26,7 @@ mod rollouts;
 mod script;
 mod selection;
 mod serf;
+mod stalls;
 
 use std::borrow::Cow;
 

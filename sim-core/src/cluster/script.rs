@@ -20,14 +20,15 @@ use super::{
     app::{AlertGroup, AlertTask},
     in_force::InForce,
     rollouts::Step,
+    stalls::Stalls,
 };
 use crate::{
     Slot,
     net::{Condition, ConditionId},
     observe::{ClusterChange, Occurrence, reachability::accept_each_other},
     plan::{
-        Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, EntryIndex, ProgramFault, RepeatInterval,
-        RepeatLimit, RestartOptions, Selector, SlotSet, Wait, When,
+        Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, Direction, EntryIndex, ProgramFault,
+        RepeatInterval, RepeatLimit, RestartOptions, Selector, SlotSet, Wait, When,
     },
     pool::{cluster_ref, start::purpose},
     watch::{self, NodeFault, emit},
@@ -119,6 +120,8 @@ pub enum Task {
         /// The time at which it is undone for good.
         until: Time,
     },
+    /// Begins or ends a stall of a starved process.
+    Stall(Stalls),
     /// Sends a timeline event's alerts to the Alertmanagers.
     Alert(EntryIndex, AlertTask),
     /// Starts waiting for the notification of an alert group that fires now.
@@ -143,6 +146,7 @@ impl Task {
             | Self::Replace(occurrence, _)
             | Self::Restart { occurrence, .. }
             | Self::Control { occurrence, .. }
+            | Self::Stall(Stalls { occurrence, .. })
             | Self::AwaitBatch { occurrence, .. }
             | Self::RestartBatch { occurrence, .. } => Some(occurrence.entry),
             Self::Join { .. }
@@ -296,6 +300,7 @@ impl Simulation<'_> {
             | Task::RetryJoin { .. }
             | Task::Replace(..)
             | Task::Control { .. }
+            | Task::Stall(_)
             | Task::Alert(..)
             | Task::ExpectNotification(..) => false,
             Task::Join { slot, .. } => !self.lan.is_running(slot),
@@ -342,6 +347,7 @@ impl Simulation<'_> {
             Task::Control { occurrence, slots, begins, until } => {
                 self.switch_control(occurrence, slots, begins, until);
             }
+            Task::Stall(stalls) => self.switch_stall(stalls),
             Task::Alert(_, task) => self.send_alerts(task),
             Task::ExpectNotification(occurrence, group) => {
                 self.expect_notifications(occurrence, group);
@@ -638,6 +644,7 @@ impl Simulation<'_> {
                 let slots = self.record_running_targets(occurrence, who, "pause");
                 self.impose_node_fault(occurrence, slots, NodeFault::Pause, 1);
             }
+            Action::Starve { who, severity } => self.starve(occurrence, who, *severity),
             Action::Slow { who, service, cpu } => {
                 let slots = self.record_targets(occurrence, who, "slow");
                 let service = service_time(*service, *cpu) as i64;
@@ -714,6 +721,12 @@ impl Simulation<'_> {
                     direction: *direction,
                 };
                 self.impose_condition(occurrence, &condition, refusing);
+            }
+            // Even acks go to the advertised address, which the ping contains (memberlist 4.8).
+            Action::BadAddress { who } => {
+                let who = SlotSet::from_slots(self.record_targets(occurrence, who, "bad-address"));
+                let condition = Condition::Block { who, transport: None, direction: Direction::To };
+                self.impose_condition(occurrence, &condition, Vec::new());
             }
         }
     }
@@ -798,7 +811,7 @@ impl Simulation<'_> {
         self.schedule_end(occurrence, TemporaryFault::Nodes(fault, slots));
     }
 
-    fn begin_node_fault(
+    pub(super) fn begin_node_fault(
         &mut self,
         occurrence: Occurrence,
         slots: &[Slot],
@@ -812,7 +825,12 @@ impl Simulation<'_> {
         }
     }
 
-    fn end_node_fault(&mut self, occurrence: Occurrence, slots: &[Slot], fault: NodeFault) {
+    pub(super) fn end_node_fault(
+        &mut self,
+        occurrence: Occurrence,
+        slots: &[Slot],
+        fault: NodeFault,
+    ) {
         for &slot in slots {
             let in_force = self.script.node_faults.entry((slot, fault)).or_default();
             let value = in_force.end(occurrence);
@@ -895,7 +913,7 @@ impl Simulation<'_> {
 }
 
 /// Converts a uniform random word to an exponentially distributed duration.
-fn exponential(mean: Nanos, word: u64) -> Nanos {
+pub(super) fn exponential(mean: Nanos, word: u64) -> Nanos {
     let share = ((word >> 11) + 1) as f64 / (1u64 << 53) as f64;
     (-libm::log(share) * mean as f64) as Nanos
 }

@@ -91,6 +91,8 @@ impl Simulation<'_> {
                 if !repick => {}
             // These faults may start before their nodes do.
             Action::Slow { .. }
+            | Action::Starve { .. }
+            | Action::BadAddress { .. }
             | Action::DiscoveryOutage { .. }
             | Action::Clock { .. }
             | Action::Fault { .. }

@@ -1,7 +1,7 @@
 //! A plan's timeline: a list of events, each with an action, target nodes and a time.
 
 use wavetank_applications::app::alertmanager::Receiver;
-use wavetank_protocol::Nanos;
+use wavetank_protocol::{Nanos, rng::Probability};
 
 pub use wavetank_protocol::serf::payloads::Answer;
 
@@ -444,11 +444,13 @@ impl Action {
         matches!(
             self,
             Self::Pause { .. }
+                | Self::Starve { .. }
                 | Self::Slow { .. }
                 | Self::Clock { .. }
                 | Self::Fault { .. }
                 | Self::Partition { .. }
                 | Self::Block { .. }
+                | Self::BadAddress { .. }
                 | Self::Program { .. }
                 | Self::DiscoveryOutage { .. }
                 | Self::App { what: AppAction::Receiver(_), .. }
@@ -605,6 +607,13 @@ pub enum Action {
         /// The nodes to pause.
         who: Selector,
     },
+    /// Processes are starved of CPU, which pauses them at irregular times.
+    Starve {
+        /// The nodes to starve.
+        who: Selector,
+        /// The fraction of the time that they are paused, between 0 and 1 exclusive.
+        severity: Probability,
+    },
     /// Nodes are slow to handle messages.
     Slow {
         /// The nodes to slow down.
@@ -657,6 +666,11 @@ pub enum Action {
         refused: bool,
         /// Whether only the gossip port is blocked, so that programs can still call each other.
         gossip_only: bool,
+    },
+    /// Nodes advertise an address that other nodes cannot reach.
+    BadAddress {
+        /// The affected nodes.
+        who: Selector,
     },
     /// The programs on the selected nodes develop a fault.
     Program {

@@ -15,6 +15,7 @@ mod endpoints;
 mod engine;
 mod exactness;
 mod explain;
+mod faults;
 mod library;
 mod metric_table;
 mod problems;

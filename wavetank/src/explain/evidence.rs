@@ -27,10 +27,12 @@ pub(super) use wavetank_reports::units::time;
 causes! {
     UNCLEAR "unclear" "The evidence does not single out a cause." []
     FROZEN "frozen node" "A `pause` froze a node, as a long garbage collection or a starved VM does." ["timeline.{event}=null"]
+    STARVED "CPU starvation" "A `starve` fault stalled a node at irregular times, as on a busy host." []
     SLOW "slow node" "A `slow` fault made a node handle messages too late." ["timeline.{event}=null"]
     STOPPED "stopped node" "A node crashed, left or was restarting." []
     PARTITION "partition" "A partition or firewall blocked all traffic between two nodes." ["timeline.{event}=null"]
     ONE_WAY "one-way block" "Traffic was blocked in one direction." ["timeline.{event}=null"]
+    BAD_ADDRESS "unreachable address" "A node advertised an address that other nodes could not reach." []
     CLOSED_UDP "closed UDP port" "UDP was blocked while TCP worked." ["disable_tcp_pings=false", "timeline.{event}=null"]
     CLOSED_TCP "closed TCP port" "TCP was blocked while UDP worked." ["timeline.{event}=null"]
     PATH_LOSS "lossy path" "A `loss` or `corrupt` fault dropped packets." ["disable_tcp_pings=false", "timeline.{event}=null"]
@@ -209,10 +211,15 @@ impl Recording<'_> {
             slot,
             line.time,
             match line.fault {
-                NodeFault::Pause => |action| matches!(action, Action::Pause { .. }),
+                NodeFault::Pause => {
+                    |action| matches!(action, Action::Pause { .. } | Action::Starve { .. })
+                }
                 _ => |action| matches!(action, Action::Slow { .. }),
             },
         );
+        let action = script.and_then(|line| Some(&self.entry(line.id())?.action));
+        let is_starved = matches!(action, Some(Action::Starve { .. }));
+        let (cause, verb) = if is_starved { (STARVED, "starved") } else { (cause, verb) };
         let length = script.and_then(|line| self.entry(line.id())?.duration);
         let length = length.map(|length| format!(" for {}", time(length))).unwrap_or_default();
         let sentence = format!("{} {verb} {}{length}", source(script, "A fault"), line.node());
@@ -242,6 +249,7 @@ impl Recording<'_> {
     /// Blames a timeline event for what it did to the traffic between two nodes.
     fn network_fault(&self, entry: &Entry, from: Slot, to: Slot, at: Nanos) -> Blame {
         let (cause, deed) = match &entry.action {
+            Action::BadAddress { .. } => (BAD_ADDRESS, "misdirected the traffic"),
             Action::Block { transport: Some(Transport::Tcp), .. } => {
                 (CLOSED_TCP, "blocked TCP connections")
             }

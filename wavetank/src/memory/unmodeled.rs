@@ -97,6 +97,8 @@ fn of_event(plan: &Plan, entry: &Entry) -> Modeled {
         | Action::RollingReplace { .. }
         | Action::DiscoveryOutage { .. }
         | Action::AwaitJoin { .. }
+        | Action::Starve { .. }
+        | Action::BadAddress { .. }
         | Action::Slow { .. }
         | Action::Clock { .. }
         | Action::Scale { .. }

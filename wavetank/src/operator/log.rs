@@ -512,3 +512,20 @@ impl Watch for Log<'_> {
         }
     }
 }
+
+/// A watcher that generates the logs of all slots.
+pub(super) struct Logs<'p>(pub(super) Vec<Log<'p>>);
+
+impl Watch for Logs<'_> {
+    fn detail(&self) -> Detail {
+        Detail::Packets
+    }
+
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        if matches!(event, watch::Event::Process { .. } | watch::Event::Script { .. }) {
+            self.0.iter_mut().for_each(|log| log.event(context, event));
+        } else {
+            self.0[context.slot.index()].event(context, event);
+        }
+    }
+}

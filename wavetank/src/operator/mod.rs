@@ -20,7 +20,7 @@ use wavetank_sim_core::{Slot, cluster::Simulation, plan::Plan, threshold::neares
 
 pub use log::{Level, Line};
 
-use log::Log;
+use log::{Log, Logs};
 
 /// One node's log, member list and status at a point in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -139,6 +139,14 @@ impl OperatorView {
         }
         self.catalog.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
+}
+
+/// Runs one seed to its end, and returns each node's name and its log lines at `level` and above.
+pub fn logs(scenario: &CheckedScenario, seed: u64, level: Level) -> Vec<(String, Vec<Line>)> {
+    let cluster = &scenario.plan.cluster;
+    let logs = Logs(cluster.all_slots().map(|slot| Log::new(scenario, slot, level)).collect());
+    let (_, Logs(logs)) = Simulation::run_watched(&scenario.plan, seed, logs);
+    logs.into_iter().map(|log| (cluster.name(log.slot), log.lines)).collect()
 }
 
 /// Returns the slot of the node named `name`.

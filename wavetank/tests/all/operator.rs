@@ -2,7 +2,7 @@
 
 use wavetank::{
     Scenario, Slot,
-    operator::{Level, OperatorView, slot_of},
+    operator::{Level, OperatorView, logs, slot_of},
     protocol::time::SECOND,
 };
 
@@ -53,6 +53,18 @@ fn the_member_list_distinguishes_left_from_failed() {
     }
     let info = |line: &str| view.info.iter().any(|l| l == line);
     assert!(info("\tmembers = 3") && info("\tfailed = 1") && info("\tleft = 1"), "{view}");
+}
+
+#[test]
+fn the_logs_of_all_nodes_equal_their_views() {
+    for (text, nodes) in [(THREE, 3), (CONFLICT, 4)] {
+        let all = logs(&Scenario::parse(text).unwrap().check().unwrap(), 1, Level::Debug);
+        assert_eq!(all.len(), nodes);
+        for (node, lines) in all {
+            assert!(!lines.is_empty(), "{node}");
+            assert_eq!(lines, view(text, &node, 60 * SECOND, Level::Debug).log, "{node}");
+        }
+    }
 }
 
 /// Four nodes. The last one starts late, with the name of the second.

@@ -1,6 +1,7 @@
 //! Actions on nodes: starting, stopping, settings, metadata, clocks and slowdowns.
 
 use wavetank_applications::Config;
+use wavetank_protocol::rng::Probability;
 use wavetank_sim_core::{
     Slot,
     plan::{
@@ -242,6 +243,18 @@ pub(super) static ACTIONS: &[ActionSpec] = &[
         ..CONDITION
     },
     ActionSpec {
+        name: "starve",
+        help: "Starves nodes of CPU, which freezes them for irregular periods.",
+        parameters: &[
+            WHO,
+            keys! {
+                "severity" required "60%": SHARE, "Fraction of the time that a node is stalled. Stalls last 1s on average at 50%, and 9s at 90%.";
+            },
+        ],
+        read: |v| v.starve(),
+        ..CONDITION
+    },
+    ActionSpec {
         name: "disk",
         help: "Slows down or freezes the disks of servers. Raft's heartbeats do not use the disk.",
         parameters: &[
@@ -265,7 +278,7 @@ pub(super) static ACTIONS: &[ActionSpec] = &[
             WHO,
             keys! {
                 "service" required "5ms": DURATION, "Processing time per message. Set `service` or `cpu`.";
-                "cpu": SHARE, "CPU available to the process. Scales the 1us that each message takes, so 0.1% means 1ms. For a starved process, use `pause`.";
+                "cpu": SHARE, "CPU available to the process. Scales the 1us that each message takes, so 0.1% means 1ms. For a starved process, use `starve`.";
             },
         ],
         read: |v| v.slow(),
@@ -527,6 +540,16 @@ impl ActionReader<'_> {
         Some(Action::SetConfig { who: who?, new_configs: Vec::new(), live })
     }
 
+    fn starve(&mut self) -> Option<Action> {
+        let who = self.who();
+        let Share(severity) = self.fields.required("severity")?;
+        if severity <= 0.0 || severity >= 1.0 {
+            let help = "use a value such as `60%`, or `pause` to freeze a node completely";
+            self.fields.at("severity").error("`severity` must be above 0% and below 100%", help);
+        }
+        Some(Action::Starve { who: who?, severity: Probability::from_share(severity) })
+    }
+
     fn slow(&mut self) -> Option<Action> {
         let who = self.who();
         let service = self.fields.optional::<Duration>("service");
@@ -549,9 +572,8 @@ impl ActionReader<'_> {
                 write_duration(handling_time),
                 write_duration(CPU_TIME_PER_MESSAGE)
             );
-            let help = "`cpu` only scales message handling time; use `pause` for a CPU-starved \
-                process (see the built-in scenario `starved-nodes`), or `service: 1s` \
-                for slow handling";
+            let help = "`cpu` only scales message handling time; use `starve` for a CPU-starved \
+                process, or `service: 1s` for slow handling";
             self.fields.at("cpu").warn(message, help);
         }
         Some(Action::Slow { who: who?, service, cpu: cpu_ppm })

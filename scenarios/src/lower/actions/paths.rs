@@ -135,6 +135,13 @@ pub(super) static ACTIONS: &[ActionSpec] = &[
         },
         ..NETWORK_FAULT
     },
+    ActionSpec {
+        name: "bad-address",
+        help: "Makes nodes advertise an unreachable address. They can send packets and open TCP connections, but receive nothing else.",
+        parameters: &[WHO],
+        read: |v| Some(Action::BadAddress { who: v.who()? }),
+        ..NETWORK_FAULT
+    },
 ];
 
 /// Returns whether every node that `one` can match is also matched by `other`.

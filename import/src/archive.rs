@@ -18,6 +18,31 @@ pub fn is_archive(start: &[u8]) -> bool {
     start.starts_with(&[0x1f, 0x8b])
 }
 
+/// Calls `read` with a compressed log, or with each log in a compressed archive and its file name.
+///
+/// # Errors
+///
+/// Returns an error if the input is damaged, or if `read` fails.
+pub fn for_each_log(
+    compressed: impl Read,
+    mut read: impl FnMut(Option<&str>, &mut dyn Read) -> io::Result<()>,
+) -> io::Result<()> {
+    let (mut content, mut header) = (MultiGzDecoder::new(compressed), Vec::new());
+    content.by_ref().take(512).read_to_end(&mut header)?;
+    let mut content = header.chain(content);
+    if header.get(257..262) != Some(b"ustar") {
+        return read(None, &mut content);
+    }
+    for entry in tar::Archive::new(content).entries()? {
+        let mut entry = entry?;
+        let file = entry.path()?.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        if file.contains(".log") {
+            read(Some(&file), &mut entry)?;
+        }
+    }
+    Ok(())
+}
+
 impl Survey {
     /// Records the facts in a `consul debug` archive.
     ///

@@ -106,7 +106,8 @@ impl Cause {
 
     /// Returns what happened to `nodes`, which is a list for people.
     pub fn sentence(self, nodes: &str) -> String {
-        let sentence = self.texts()[1].replace("leader NODE", if nodes.is_empty() { "leader" } else { "leader NODE" });
+        let sentence = self.texts()[1]
+            .replace("leader NODE", if nodes.is_empty() { "leader" } else { "leader NODE" });
         let unknown = if sentence.starts_with("NODE") { "A node" } else { "a node" };
         sentence.replace("NODE", if nodes.is_empty() { unknown } else { nodes })
     }
@@ -123,7 +124,8 @@ mod tests {
 
     #[test]
     fn every_cause_is_also_one_of_simulated_runs() {
-        let is_known = |cause: &&Cause| wavetank::explain::all_causes().any(|c| c.name == cause.name());
+        let is_known =
+            |cause: &&Cause| wavetank::explain::all_causes().any(|c| c.name == cause.name());
         let unknown: Vec<_> = Cause::ALL.iter().filter(|cause| !is_known(cause)).collect();
         assert!(unknown.is_empty(), "{unknown:?}");
     }

@@ -25,6 +25,8 @@ pub struct Writer {
     pub shift: Millis,
     /// The name of its machine or file.
     label: String,
+    /// The name of its machine in the prefix of its lines, or empty.
+    pub(crate) origin: String,
     /// The time of the last line, if the log has timestamps.
     pub(crate) end: Option<Millis>,
     /// The times at which its process started.
@@ -34,9 +36,10 @@ pub struct Writer {
 impl Writer {
     pub(crate) fn new(file: String, origin: String) -> Self {
         let stem = file.rsplit('/').next().unwrap_or_default();
-        let stem = stem.split_once(".log").or(stem.split_once(".txt")).map_or(stem, |parts| parts.0);
-        let label = if origin.is_empty() { stem.to_owned() } else { origin };
-        Self { file, name: label.clone(), shift: 0, label, end: None, starts: Vec::new() }
+        let stem =
+            stem.split_once(".log").or(stem.split_once(".txt")).map_or(stem, |parts| parts.0);
+        let label = if origin.is_empty() { stem.to_owned() } else { origin.clone() };
+        Self { file, name: label.clone(), shift: 0, label, origin, end: None, starts: Vec::new() }
     }
 }
 
@@ -134,7 +137,9 @@ impl Cluster {
             if let Some(own) = starts.iter().rev().find_map(first_join) {
                 writer.name.clone_from(&own.node);
             }
-            starts.extend(events.iter().filter(is_join).filter(|e| e.node == writer.name).map(|e| e.time));
+            starts.extend(
+                events.iter().filter(is_join).filter(|e| e.node == writer.name).map(|e| e.time),
+            );
             starts.sort_unstable();
             starts.dedup_by(|later, first| *later - *first <= SAME_TIME);
             writer.starts = starts;
@@ -152,12 +157,21 @@ impl Cluster {
             // A process that starts logs all members as joined, however old they are.
             let is_change = |event: &&Event| {
                 let is_new = |start: &Millis| (event.time - start).abs() <= SAME_TIME;
-                matches!(event.message, Message::Joined | Message::Failed | Message::Left | Message::Gone | Message::NewLeader)
-                    && !event.is_wan
+                matches!(
+                    event.message,
+                    Message::Joined
+                        | Message::Failed
+                        | Message::Left
+                        | Message::Gone
+                        | Message::NewLeader
+                ) && !event.is_wan
                     && (event.node == writer.name || !writer.starts.iter().any(is_new))
             };
-            let changes: Vec<_> =
-                events.iter().filter(is_change).map(|e| ((e.message, e.node.clone()), e.time)).collect();
+            let changes: Vec<_> = events
+                .iter()
+                .filter(is_change)
+                .map(|e| ((e.message, e.node.clone()), e.time))
+                .collect();
             let differences = changes.iter().flat_map(|(key, time)| {
                 known.get(key).into_iter().flatten().map(move |other| other - time)
             });
@@ -169,7 +183,8 @@ impl Cluster {
                 times.extend((is_new && times.len() < MAX_COMPARED).then_some(time));
             }
             let own = writer.starts.iter_mut().chain(&mut writer.end);
-            own.chain(events.iter_mut().map(|e| &mut e.time)).for_each(|time| *time += writer.shift);
+            own.chain(events.iter_mut().map(|e| &mut e.time))
+                .for_each(|time| *time += writer.shift);
         }
     }
 
@@ -180,14 +195,16 @@ impl Cluster {
         let mut fallbacks: BTreeMap<usize, &Event> = BTreeMap::new();
         for event in self.events.iter().filter(|event| !event.is_wan) {
             // A failed fallback ping has the address, and the result of the probe follows it.
-            let probe = fallbacks.remove(&event.writer).filter(|probe| event.time - probe.time <= SECOND);
+            let probe =
+                fallbacks.remove(&event.writer).filter(|probe| event.time - probe.time <= SECOND);
             let addresses = match event.message {
                 Suspect | UdpFailed => [probe.map_or("", |probe| &probe.address), ""],
                 Conflict | Moved => [&event.address, &event.other].map(String::as_str),
                 _ => [&event.address, ""],
             };
             fallbacks.extend((event.message == FallbackFailed).then_some((event.writer, event)));
-            for address in addresses.into_iter().filter(|a| !a.is_empty() && !event.node.is_empty()) {
+            for address in addresses.into_iter().filter(|a| !a.is_empty() && !event.node.is_empty())
+            {
                 let known = names.entry(address.to_owned()).or_default();
                 let is_new = known.last().is_none_or(|last| last.1 != event.node);
                 known.extend(is_new.then(|| (event.time, event.node.clone())));
@@ -197,7 +214,21 @@ impl Cluster {
             let known = names.get(address)?;
             Some(&known[known.partition_point(|(since, _)| *since <= time).max(1) - 1].1)
         };
-        let is_member = |e: &&Event| matches!(e.message, Joined | Failed | Left | Gone | Suspect | Marked | Refuted | UdpFailed | SyncFailed | Conflict);
+        let is_member = |e: &&Event| {
+            matches!(
+                e.message,
+                Joined
+                    | Failed
+                    | Left
+                    | Gone
+                    | Suspect
+                    | Marked
+                    | Refuted
+                    | UdpFailed
+                    | SyncFailed
+                    | Conflict
+            )
+        };
         self.members = self.events.iter().filter(is_member).map(|e| e.node.clone()).collect();
         for event in &mut self.events {
             let own = match event.message {
@@ -208,7 +239,9 @@ impl Cluster {
             let writer = &mut self.writers[event.writer];
             if !self.members.contains(&writer.name) {
                 let is_long_form = |name: &&String| name.split('.').next() == Some(&writer.label);
-                let found = name_at(own, event.time).or_else(|| self.members.range(writer.label.clone()..).take(8).find(is_long_form));
+                let found = name_at(own, event.time).or_else(|| {
+                    self.members.range(writer.label.clone()..).take(8).find(is_long_form)
+                });
                 writer.name = found.unwrap_or(&writer.name).clone();
             }
             if event.node.is_empty() {
@@ -219,10 +252,15 @@ impl Cluster {
             let author = &self.writers[event.writer].name;
             match event.message {
                 Follower | Elected | InitialConfiguration => event.node.clone_from(author),
-                Started | Stopping | SteppedDown | NoPeers | NotVoter => event.node.clone_from(author),
+                Started | Stopping | SteppedDown | NoPeers | NotVoter => {
+                    event.node.clone_from(author)
+                }
                 _ => {}
             }
-            if matches!(event.message, Server | Follower | Elected | InitialConfiguration | NewLeader) {
+            if matches!(
+                event.message,
+                Server | Follower | Elected | InitialConfiguration | NewLeader
+            ) {
                 self.servers.insert(event.node.clone());
             }
         }
@@ -237,7 +275,8 @@ impl Cluster {
 fn most_common_difference(mut all: Vec<Millis>) -> Millis {
     all.sort_unstable();
     let near = |center: Millis| {
-        let [from, to] = [-SAME_TIME, SAME_TIME + 1].map(|end| all.partition_point(|d| *d < center + end));
+        let [from, to] =
+            [-SAME_TIME, SAME_TIME + 1].map(|end| all.partition_point(|d| *d < center + end));
         &all[from..to]
     };
     let best = all.iter().map(|d| near(*d)).max_by_key(|some| (some.len(), Reverse(some[0].abs())));

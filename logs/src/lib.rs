@@ -24,7 +24,7 @@ mod timeline;
 pub use cause::Cause;
 pub use cluster::{Cluster, Writer};
 pub use diagnose::Incident;
-pub use line::{clock, date, is_log};
+pub use line::{clock, date, has_timestamps, is_log};
 pub use reader::{Event, Reader};
 pub use reproduce::{Count, Reproduction};
 pub use timeline::Step;

@@ -114,7 +114,9 @@ pub fn recognize(line: &str) -> Option<(Message, Fields<'_>, usize)> {
         }
         Some(((found.start(), missing, found.pattern()), template.message, fields))
     });
-    matches.min_by_key(|found| found.0).map(|((start, ..), message, fields)| (message, fields, start))
+    matches
+        .min_by_key(|found| found.0)
+        .map(|((start, ..), message, fields)| (message, fields, start))
 }
 
 /// Rewrites JSON as `time module: message key="value"`, and removes the escapes of nested text.
@@ -129,7 +131,8 @@ pub fn flatten(line: &str) -> Cow<'_, str> {
         }
         return line.into();
     };
-    let first = ["@timestamp", "ts", "time", "@module", "@message", "msg", "message", "log", "MESSAGE"];
+    let first =
+        ["@timestamp", "ts", "time", "@module", "@message", "msg", "message", "log", "MESSAGE"];
     let mut text = line[..at].to_owned();
     for value in first.iter().filter_map(|key| object.get(*key)?.as_str()) {
         text.extend([value.trim_end(), " "]);
@@ -187,9 +190,9 @@ pub fn origin(prefix: &str) -> &str {
 }
 
 fn number(text: &str, from: usize, digits: usize) -> Option<u32> {
-    text.get(from..from + digits)?.bytes().try_fold(0, |sum, byte| {
-        byte.is_ascii_digit().then(|| 10 * sum + u32::from(byte - b'0'))
-    })
+    text.get(from..from + digits)?
+        .bytes()
+        .try_fold(0, |sum, byte| byte.is_ascii_digit().then(|| 10 * sum + u32::from(byte - b'0')))
 }
 
 /// Parses `15:04:05`, with an optional fraction and time zone.
@@ -234,15 +237,19 @@ pub fn date(time: Millis) -> String {
     format!("{} {}", MONTHS[day.month0() as usize], day.day())
 }
 
-/// Returns whether the start of a file looks like a log rather than a scenario or a configuration.
+/// Returns whether many lines at the start of a file have a timestamp.
+pub fn has_timestamps(start: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(start);
+    3 * text.lines().filter_map(time).count() > text.lines().count()
+}
+
+/// Returns whether the start of a file is a log rather than a scenario or a configuration.
 pub fn is_log(start: &[u8]) -> bool {
     let text = String::from_utf8_lossy(start);
-    let lines = text.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#'));
-    let lines: Vec<&str> = lines.collect();
-    let is_known = |line: &str| recognize(line).is_some_and(|found| found.0 != Message::Release);
-    let count = |test: &dyn Fn(&str) -> bool| lines.iter().filter(|line| test(line)).count();
-    !lines.iter().any(|line| line.starts_with("version: 1") || line.starts_with("cluster:"))
-        && (count(&is_known) > 0 || 3 * count(&|line| time(line).is_some()) > lines.len())
+    let mut lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let is_known = |line| recognize(line).is_some_and(|found| found.0 != Message::Release);
+    !text.lines().any(|line| line.starts_with("version: 1") || line.starts_with("cluster:"))
+        && (lines.any(is_known) || has_timestamps(start))
 }
 
 #[cfg(test)]
@@ -273,7 +280,11 @@ mod tests {
             let flat = flatten(&line);
             let (message, fields, start) = recognize(&flat).unwrap();
             assert_eq!(message, Message::ReplicationFailed, "{flat}");
-            assert_eq!([host(fields.address), endpoints(fields.error).1], ["10.0.0.1"; 2], "{flat}");
+            assert_eq!(
+                [host(fields.address), endpoints(fields.error).1],
+                ["10.0.0.1"; 2],
+                "{flat}"
+            );
             assert_eq!((time(&flat), origin(&flat[..start])), (Some(946_782_245_000), writer));
         }
     }

@@ -105,13 +105,16 @@ fn printable(text: &str, limit: usize) -> String {
 }
 
 impl Reader {
-    /// Reads one log. It may hold the lines of several machines, if a prefix names them.
+    /// Reads one log. It may hold the lines of several machines, if a prefix names them. Inputs
+    /// with the same name are parts of one log.
     ///
     /// # Errors
     ///
     /// Returns an error if the input cannot be read. Unknown lines are skipped.
     pub fn read(&mut self, name: &str, mut input: impl BufRead) -> io::Result<()> {
-        let (mut bytes, mut last, mut writers) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let (mut bytes, mut last, name) = (Vec::new(), Vec::new(), printable(name, 200));
+        let earlier = self.writers.iter().enumerate().filter(|(_, writer)| writer.file == name);
+        let mut writers: BTreeMap<_, _> = earlier.map(|(i, w)| (w.origin.clone(), i)).collect();
         let (mut time, mut untimed): (_, Vec<Event>) = (None, Vec::new());
         for number in 1.. {
             bytes.clear();
@@ -130,7 +133,7 @@ impl Reader {
             let origin = line::origin(&text[..start]);
             if !writers.contains_key(origin) && self.writers.len() < MAX_WRITERS {
                 writers.insert(origin.to_owned(), self.writers.len());
-                self.writers.push(Writer::new(printable(name, 200), printable(origin, 64)));
+                self.writers.push(Writer::new(name.clone(), printable(origin, 64)));
             }
             let Some(&writer) = writers.get(origin) else { continue };
             self.identify(&text);
@@ -142,7 +145,8 @@ impl Reader {
                 // A banner belongs to the lines after it.
                 Some(time) if own_time.is_some() || !is_banner => {
                     untimed.drain(..).for_each(|event| self.add(Event { time, ..event }));
-                    let key = (writer, time / SECOND, message, fields.node, line::host(fields.address));
+                    let key =
+                        (writer, time / SECOND, message, fields.node, line::host(fields.address));
                     let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((key, start));
                     if self.cutoff.is_none_or(|cutoff| time >= cutoff) && self.seen.insert(hash) {
                         self.add(Event { time, ..event() });
@@ -158,7 +162,7 @@ impl Reader {
         }
         let end = line::time(&String::from_utf8_lossy(&last)).max(time);
         for writer in writers.into_values() {
-            self.writers[writer].end = end;
+            self.writers[writer].end = end.max(self.writers[writer].end);
         }
         Ok(())
     }
@@ -166,7 +170,8 @@ impl Reader {
     fn identify(&mut self, text: &str) {
         self.known_lines += 1;
         if self.known_lines <= PRODUCT_LINES {
-            let found = PRODUCTS.iter().position(|row| row.1.iter().any(|mark| text.contains(mark)));
+            let found =
+                PRODUCTS.iter().position(|row| row.1.iter().any(|mark| text.contains(mark)));
             self.product = self.product.into_iter().chain(found).min();
         }
     }
@@ -190,9 +195,16 @@ impl Reader {
 
 impl Event {
     /// `parts` are the line before the message, and the rest.
-    fn new(writer: usize, line: u64, message: Message, fields: Fields<'_>, parts: (&str, &str)) -> Self {
+    fn new(
+        writer: usize,
+        line: u64,
+        message: Message,
+        fields: Fields<'_>,
+        parts: (&str, &str),
+    ) -> Self {
         let (local, remote) = line::endpoints(fields.error);
-        let either = |own, other| Some(line::host(own)).filter(|own| !own.is_empty()).unwrap_or(other);
+        let either =
+            |own, other| Some(line::host(own)).filter(|own| !own.is_empty()).unwrap_or(other);
         Self {
             time: 0,
             writer,

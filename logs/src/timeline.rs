@@ -60,7 +60,8 @@ impl Incident<'_> {
     pub fn timeline(&self) -> Vec<Step> {
         let [from, _] = self.period();
         let failed: BTreeSet<&str> = self.of(&[Failed, Marked]).map(|e| &*e.node).collect();
-        let is_new = |e: &&Event| e.time > from && (e.message != Joined || failed.contains(&*e.node));
+        let is_new =
+            |e: &&Event| e.time > from && (e.message != Joined || failed.contains(&*e.node));
         let mut steps = Vec::new();
         for (message, phrase) in &PHRASES {
             let kind = std::slice::from_ref(message);
@@ -68,23 +69,29 @@ impl Incident<'_> {
             let routine = self.around(kind).filter(|event| is_routine && is_new(event));
             let mut nodes: BTreeMap<&str, Vec<&Event>> = BTreeMap::new();
             for event in self.of(kind).chain(routine) {
-                let is_own = *message == Refuted || event.node.is_empty() && *message != LeaderTimeout;
+                let is_own =
+                    *message == Refuted || event.node.is_empty() && *message != LeaderTimeout;
                 let node = if is_own { self.cluster.author(event) } else { &event.node };
                 nodes.entry(node).or_default().push(event);
             }
             nodes.remove("");
             let step = |subject: &str, events: &[&Event]| Step {
-                period: [Iterator::min, Iterator::max].map(|end| end(events.iter().map(time)).unwrap_or(from)),
+                period: [Iterator::min, Iterator::max]
+                    .map(|end| end(events.iter().map(time)).unwrap_or(from)),
                 text: format!("{subject} {phrase}"),
                 lines: events.len(),
                 logs: events.iter().map(|event| event.writer).collect::<BTreeSet<_>>().len(),
             };
             // The node with the fault keeps its own step.
             if let [node] = self.nodes[..] {
-                steps.extend(nodes.remove(node).map(|events| step(self.cluster.label(node), &events)));
+                steps.extend(
+                    nodes.remove(node).map(|events| step(self.cluster.label(node), &events)),
+                );
             }
             if nodes.len() <= MAX_NODES {
-                steps.extend(nodes.iter().map(|(node, events)| step(self.cluster.label(node), events)));
+                steps.extend(
+                    nodes.iter().map(|(node, events)| step(self.cluster.label(node), events)),
+                );
             } else {
                 let subject = format!("{} nodes", nodes.len());
                 steps.push(step(&subject, &nodes.into_values().flatten().collect::<Vec<_>>()));

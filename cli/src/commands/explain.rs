@@ -43,6 +43,12 @@ Examples:
 pub struct Args {
     #[arg(help = args::SCENARIO, required_unless_present_any = ["preset", "config"])]
     pub(super) scenario: Option<String>,
+    /// More logs
+    #[arg(value_name = "LOG")]
+    logs: Vec<String>,
+    /// Write a scenario that reproduces the incident in the logs, and test remedies on it
+    #[arg(short, long, value_name = "FILE")]
+    out: Option<std::path::PathBuf>,
     #[command(flatten)]
     pub(super) source: Source,
     /// List the problems and symptoms, worst first, without explaining them
@@ -83,6 +89,16 @@ enum Format {
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
+    #[cfg(feature = "clusters")]
+    if let Some(first) = &args.scenario
+        && (!args.logs.is_empty() || super::logs::is_input(first))
+    {
+        return explain_logs(args, &[std::slice::from_ref(first), &args.logs].concat(), screen);
+    }
+    if !args.logs.is_empty() || args.out.is_some() {
+        let why = "`--out` and several inputs need logs, and a build with all features";
+        return Err(Failure::Usage(why.to_owned()));
+    }
     let stop = interrupt::listen();
     let mut scenario = args.source.scenario(args.scenario.as_deref(), screen)?;
     let mut checked = scenario.check()?;
@@ -160,6 +176,36 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         explain_first(args, (&scenario, &checked), &problems, (effects, jobs, memory), screen)?;
     }
     Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Passed })
+}
+
+/// Explains the worst incident in logs, and reproduces it if `--out` is given.
+#[cfg(feature = "clusters")]
+fn explain_logs(args: &Args, inputs: &[String], screen: &Screen) -> Result<Exit, Failure> {
+    use super::logs;
+    if args.format == Format::Svg || args.list || args.problem.is_some() || args.about.is_some() {
+        let why = "`--list`, `--problem`, `--about` and `--format svg` need a scenario, not logs";
+        return Err(Failure::Usage(why.to_owned()));
+    }
+    let cluster = logs::read(inputs, screen)?;
+    let incidents = cluster.incidents();
+    if args.format == Format::Text {
+        screen.print(&logs::text(&cluster, &incidents, screen))?;
+    }
+    let mut reproduction = None;
+    if let Some(out) = &args.out {
+        reproduction =
+            incidents.first().map(wavetank_logs::Incident::reproduce).transpose()?.flatten();
+        let why = "the logs do not say enough to reproduce an incident, so no scenario was written";
+        let found = reproduction.as_ref().ok_or_else(|| Failure::Runtime(why.to_owned()))?;
+        crate::folder::write_new(out, found.scenario.as_bytes())?;
+        if args.format == Format::Text {
+            screen.print(&logs::comparison(found, out, screen))?;
+        }
+    }
+    if args.format == Format::Json {
+        screen.print(&logs::as_json(&cluster, &incidents, reproduction.as_ref()))?;
+    }
+    Ok(Exit::Passed)
 }
 
 /// Explains the first problem. The text appears before the slow tests of the remedies.

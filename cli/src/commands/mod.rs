@@ -9,6 +9,8 @@ pub mod formulas;
 pub mod fuzz;
 pub mod import;
 pub mod init;
+#[cfg(feature = "clusters")]
+mod logs;
 mod man;
 pub mod merge;
 pub mod metrics;

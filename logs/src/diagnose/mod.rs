@@ -78,10 +78,15 @@ impl Cluster {
     pub fn incidents(&self) -> Vec<Incident<'_>> {
         let trouble = routine::trouble(self);
         let incident = |events: &[_]| Incident::new(self, events).diagnosed();
-        let mut all: Vec<_> = trouble.chunk_by(|a, b| b.time - a.time <= QUIET).filter_map(incident).collect();
+        let mut all: Vec<_> =
+            trouble.chunk_by(|a, b| b.time - a.time <= QUIET).filter_map(incident).collect();
         all.sort_by_cached_key(|incident| {
             let has = |messages| incident.of(messages).next().is_some();
-            Reverse((has(&[ElectionTimeout, NoLeader]), has(&[Failed, Marked]), incident.trouble.len()))
+            Reverse((
+                has(&[ElectionTimeout, NoLeader]),
+                has(&[Failed, Marked]),
+                incident.trouble.len(),
+            ))
         });
         all
     }
@@ -90,7 +95,8 @@ impl Cluster {
 impl<'a> Incident<'a> {
     fn new(cluster: &'a Cluster, events: &[&'a Event]) -> Self {
         // A fault of a server shows in both of its pools.
-        let has_lan = events.iter().any(|e| !e.is_wan && matches!(e.message, Suspect | UdpFailed | Failed));
+        let has_lan =
+            events.iter().any(|e| !e.is_wan && matches!(e.message, Suspect | UdpFailed | Failed));
         let trouble = events.iter().copied().filter(|event| !(event.is_wan && has_lan)).collect();
         let [from, to] = [events[0].time - CONTEXT, events[events.len() - 1].time + CONTEXT]
             .map(|time| cluster.events.partition_point(|event| event.time < time));
@@ -109,12 +115,18 @@ impl<'a> Incident<'a> {
     }
 
     /// Returns the signs of trouble with one of these messages.
-    pub(crate) fn of<'b>(&'b self, messages: &'b [Message]) -> impl DoubleEndedIterator<Item = &'a Event> + Clone + 'b {
+    pub(crate) fn of<'b>(
+        &'b self,
+        messages: &'b [Message],
+    ) -> impl DoubleEndedIterator<Item = &'a Event> + Clone + 'b {
         self.trouble.iter().copied().filter(|event| messages.contains(&event.message))
     }
 
     /// Like [`Self::of`], but includes the routine events.
-    pub(crate) fn around<'b>(&'b self, messages: &'b [Message]) -> impl DoubleEndedIterator<Item = &'a Event> + Clone + 'b {
+    pub(crate) fn around<'b>(
+        &'b self,
+        messages: &'b [Message],
+    ) -> impl DoubleEndedIterator<Item = &'a Event> + Clone + 'b {
         self.context.iter().filter(|event| messages.contains(&event.message) && !event.is_wan)
     }
 
@@ -171,7 +183,9 @@ impl<'a> Incident<'a> {
         };
         // A few stray packets, as from a port scanner, do not explain other trouble.
         let is_member = |event: &&Event| self.cluster.members.contains(&event.node);
-        if events.is_empty() || !events.iter().any(is_member) && 2 * events.len() < self.of(&[Suspect]).count() {
+        if events.is_empty()
+            || !events.iter().any(is_member) && 2 * events.len() < self.of(&[Suspect]).count()
+        {
             return None;
         }
         let is_joiner = |event: &&&Event| event.message == JoinFailed;
@@ -186,7 +200,9 @@ impl<'a> Incident<'a> {
         let names = |message| self.of(&[message]).map(|e| &*e.node).collect::<BTreeSet<_>>();
         let (cause, names, messages): (_, _, &[_]) = match (names(Conflict), names(Misaddressed)) {
             (names, _) if !names.is_empty() => (Cause::ReusedName, names, &[Conflict, Failed]),
-            (_, names) if !names.is_empty() => (Cause::ReusedAddress, names, &[Misaddressed, Failed]),
+            (_, names) if !names.is_empty() => {
+                (Cause::ReusedAddress, names, &[Misaddressed, Failed])
+            }
             _ => return None,
         };
         Some(Finding(vec![cause], names.into_iter().collect(), messages))

@@ -28,7 +28,9 @@ pub(super) fn center<'a>(pairs: &[[&'a str; 2]]) -> Option<&'a str> {
     }
     let is_most = |count: usize| count as f64 >= MOST * pairs.len() as f64;
     let enough = counts.into_iter().filter(|(_, [by, about])| is_most(by + about));
-    enough.max_by_key(|(_, [by, about])| (is_most(*about), by + about, *about)).map(|(node, _)| node)
+    enough
+        .max_by_key(|(_, [by, about])| (is_most(*about), by + about, *about))
+        .map(|(node, _)| node)
 }
 
 pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
@@ -85,11 +87,17 @@ impl<'a, 'b> Suspected<'a, 'b> {
 
     fn diagnose(&self) -> Finding<'a> {
         let [suspected, udp] = [Suspect, UdpFailed].map(|message| only(&self.about, message).len());
-        let [suspects, own_udp] = [Suspect, UdpFailed].map(|message| only(&self.own, message).len());
+        let [suspects, own_udp] =
+            [Suspect, UdpFailed].map(|message| only(&self.own, message).len());
         let silent = Self::failures(&only(&self.about, FallbackFailed), Failure::Silent);
-        let is_dead = !only(&self.about, Failed).is_empty() || !only(&self.about, Marked).is_empty();
-        if self.has_restarted() || Self::failures(&self.about, Failure::Refused) > 0 && suspects < 2 {
-            return self.found(&[Stopped], &[Suspect, ReplicationFailed, SyncFailed, VoteFailed, Failed, Started]);
+        let is_dead =
+            !only(&self.about, Failed).is_empty() || !only(&self.about, Marked).is_empty();
+        if self.has_restarted() || Self::failures(&self.about, Failure::Refused) > 0 && suspects < 2
+        {
+            return self.found(
+                &[Stopped],
+                &[Suspect, ReplicationFailed, SyncFailed, VoteFailed, Failed, Started],
+            );
         } else if 10 * (suspected + suspects) <= udp + own_udp && !is_dead && silent == 0 {
             return self.without_suspicions();
         } else if self.about.is_empty() {
@@ -98,19 +106,39 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let has_log = self.incident.has_log(self.node);
         let is_mixed = 5 * (udp + own_udp) >= suspected + suspects && udp + own_udp >= 3;
         match () {
-            () if silent > 0 && 2 * silent >= suspected && !is_mixed && (has_log && 3 * suspects <= suspected || udp == 0 && silent >= suspected) => {
+            () if silent > 0
+                && 2 * silent >= suspected
+                && !is_mixed
+                && (has_log && 3 * suspects <= suspected || udp == 0 && silent >= suspected) =>
+            {
                 self.found(&[Frozen], &[FallbackFailed, Suspect, Failed, Refuted])
             }
-            () if silent > 0 && 10 * silent >= 7 * suspected && has_log && Self::failures(&self.own, Failure::Silent) * 3 < silent => {
+            () if silent > 0
+                && 10 * silent >= 7 * suspected
+                && has_log
+                && Self::failures(&self.own, Failure::Silent) * 3 < silent =>
+            {
                 self.found(&[Starved], &[FallbackFailed, UdpFailed, Suspect, Refuted])
             }
             // Its own connections work, and none reaches it.
-            () if udp == 0 && silent == 0 && (own_udp >= 3.max(2 * suspects) || suspects == 0 && only(&self.own, Refuted).len() >= 2) => {
-                let causes: &[_] = if self.fails_since_join() { &[UnreachableAddress] } else { &[OneWay, UnreachableAddress] };
+            () if udp == 0
+                && silent == 0
+                && (own_udp >= 3.max(2 * suspects)
+                    || suspects == 0 && only(&self.own, Refuted).len() >= 2) =>
+            {
+                let causes: &[_] = if self.fails_since_join() {
+                    &[UnreachableAddress]
+                } else {
+                    &[OneWay, UnreachableAddress]
+                };
                 self.found(causes, &[Suspect, SyncFailed, UdpFailed, Refuted])
             }
-            () if is_mixed && has_log => self.found(&[LossyPath], &[UdpFailed, FallbackFailed, Suspect, Refuted]),
-            () if silent > 0 || udp > 0 && !is_dead => self.found(&[LossyPath, Starved, Frozen], &[UdpFailed, FallbackFailed, Suspect]),
+            () if is_mixed && has_log => {
+                self.found(&[LossyPath], &[UdpFailed, FallbackFailed, Suspect, Refuted])
+            }
+            () if silent > 0 || udp > 0 && !is_dead => {
+                self.found(&[LossyPath, Starved, Frozen], &[UdpFailed, FallbackFailed, Suspect])
+            }
             () if has_log => self.with_both_sides(),
             () => self.seen_from_outside(),
         }
@@ -129,9 +157,16 @@ impl<'a, 'b> Suspected<'a, 'b> {
 
     /// Returns whether the trouble began when the node first joined.
     fn fails_since_join(&self) -> bool {
-        let mut joins = self.incident.cluster.events.iter().filter(|e| e.message == Joined && e.node == self.node);
+        let mut joins = self
+            .incident
+            .cluster
+            .events
+            .iter()
+            .filter(|e| e.message == Joined && e.node == self.node);
         let limit = 2 * SLOWEST_PROBE * self.incident.cluster.probe_interval();
-        joins.next().is_some_and(|join| (0..limit).contains(&(self.incident.period()[0] - join.time)))
+        joins
+            .next()
+            .is_some_and(|join| (0..limit).contains(&(self.incident.period()[0] - join.time)))
     }
 
     /// Only one protocol failed, so the node stayed alive.
@@ -142,7 +177,11 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let probes = observers.len() as f64 / cluster.members.len().saturating_sub(1).max(1) as f64;
         let syncs = only(&self.about, SyncFailed).len() + only(&self.own, SyncFailed).len();
         match own.len() + about.len() {
-            _ if is_constant(self.incident, &own, 1.0) || is_constant(self.incident, &about, probes) => self.found(&[ClosedUdp], &[UdpFailed]),
+            _ if is_constant(self.incident, &own, 1.0)
+                || is_constant(self.incident, &about, probes) =>
+            {
+                self.found(&[ClosedUdp], &[UdpFailed])
+            }
             0 if syncs > 1 => self.found(&[ClosedTcp], &[SyncFailed]),
             0 => self.found(&[ClosedTcp, LossyPath, Frozen], &[SyncFailed]),
             5.. if !own.is_empty() && !about.is_empty() => self.found(&[LossyPath], &[UdpFailed]),
@@ -158,12 +197,19 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let refused: BTreeSet<&str> = refused.map(|event| &*event.node).collect();
         let silent = Self::failures(&self.own, Failure::Silent);
         match () {
-            () if peers.is_subset(&refused) && !peers.is_empty() => Finding(vec![Stopped], peers.into_iter().collect(), DOWN),
-            () if udp.len() >= 3.max(2 * suspects.len()) => self.found(&[OneWay, UnreachableAddress, Loss], &[UdpFailed, Refuted]),
-            () if 3 * (udp.len() + silent) >= suspects.len() => self.found(&[Loss, LossyPath, Starved], &[Suspect, UdpFailed, FallbackFailed, Refuted]),
+            () if peers.is_subset(&refused) && !peers.is_empty() => {
+                Finding(vec![Stopped], peers.into_iter().collect(), DOWN)
+            }
+            () if udp.len() >= 3.max(2 * suspects.len()) => {
+                self.found(&[OneWay, UnreachableAddress, Loss], &[UdpFailed, Refuted])
+            }
+            () if 3 * (udp.len() + silent) >= suspects.len() => self
+                .found(&[Loss, LossyPath, Starved], &[Suspect, UdpFailed, FallbackFailed, Refuted]),
             () if self.hears_during_outage() => self.found(&[OneWay], &[Suspect, Refuted, Failed]),
             // It is silent to all peers if it is the one that is isolated.
-            () if peers.len() + 1 >= self.incident.cluster.members.len().min(6) => self.found(&[Partition, OneWay], DOWN),
+            () if peers.len() + 1 >= self.incident.cluster.members.len().min(6) => {
+                self.found(&[Partition, OneWay], DOWN)
+            }
             () => Finding(vec![Partition, OneWay, Stopped], peers.into_iter().collect(), DOWN),
         }
     }
@@ -184,13 +230,29 @@ impl<'a, 'b> Suspected<'a, 'b> {
     /// The other nodes suspect the node, and its own log is there.
     fn with_both_sides(&self) -> Finding<'a> {
         let suspects = only(&self.own, Suspect);
-        let is_checkable = suspects.iter().filter(|event| self.incident.has_log(&event.node)).count() >= 2;
+        let is_checkable =
+            suspects.iter().filter(|event| self.incident.has_log(&event.node)).count() >= 2;
         match () {
-            () if self.own.is_empty() && !self.has_returned() && !only(&self.about, Failed).is_empty() => self.found(&[Stopped], DOWN),
-            () if suspects.is_empty() && self.own.is_empty() => self.found(&[Stopped, Frozen, LossyPath], DOWN),
-            () if suspects.is_empty() => self.found(&[Frozen, OneWay, LossyPath], &[Suspect, Refuted]),
-            () if self.hears_during_outage() || self.is_heard_during_outage() => self.found(&[OneWay], &[Suspect, Refuted, Failed]),
-            () if is_checkable && self.outages().iter().any(|[from, to]| to - from >= self.slowest()) => self.found(&[Partition], DOWN),
+            () if self.own.is_empty()
+                && !self.has_returned()
+                && !only(&self.about, Failed).is_empty() =>
+            {
+                self.found(&[Stopped], DOWN)
+            }
+            () if suspects.is_empty() && self.own.is_empty() => {
+                self.found(&[Stopped, Frozen, LossyPath], DOWN)
+            }
+            () if suspects.is_empty() => {
+                self.found(&[Frozen, OneWay, LossyPath], &[Suspect, Refuted])
+            }
+            () if self.hears_during_outage() || self.is_heard_during_outage() => {
+                self.found(&[OneWay], &[Suspect, Refuted, Failed])
+            }
+            () if is_checkable
+                && self.outages().iter().any(|[from, to]| to - from >= self.slowest()) =>
+            {
+                self.found(&[Partition], DOWN)
+            }
             () => self.found(&[Partition, OneWay], DOWN),
         }
     }
@@ -214,7 +276,10 @@ impl<'a, 'b> Suspected<'a, 'b> {
     /// Returns whether any event is so early in an outage that the network cannot have recovered.
     fn is_during_outage(&self, events: &[&Event]) -> bool {
         let early = |[from, to]: &[Millis; 2]| from - SECOND..to - self.slowest();
-        self.outages().iter().map(early).any(|period| events.iter().any(|e| period.contains(&e.time)))
+        self.outages()
+            .iter()
+            .map(early)
+            .any(|period| events.iter().any(|e| period.contains(&e.time)))
     }
 
     /// Returns whether the node received suspicions of itself while its probes failed.
@@ -236,7 +301,10 @@ fn widespread<'a>(incident: &Incident<'a>, pairs: &[[&'a str; 2]]) -> Finding<'a
     let whole = |causes: &[Cause], messages| Finding(causes.to_vec(), Vec::new(), messages);
     if 10 * suspects.len() <= udp.len() && is_constant(incident, &udp, writers.len() as f64) {
         return whole(&[ClosedUdp], &[UdpFailed]);
-    } else if suspects.is_empty() && udp.is_empty() && incident.of(&[Failed, Marked]).next().is_none() {
+    } else if suspects.is_empty()
+        && udp.is_empty()
+        && incident.of(&[Failed, Marked]).next().is_none()
+    {
         return whole(&[ClosedTcp, Loss], &[SyncFailed]);
     } else if writers.is_disjoint(&peers) && udp.is_empty() {
         // Several nodes are down, or on the other side of a partition.
@@ -249,8 +317,12 @@ fn widespread<'a>(incident: &Incident<'a>, pairs: &[[&'a str; 2]]) -> Finding<'a
     }
     let silent = Suspected::failures(&incident.trouble, Failure::Silent);
     match smaller_side(pairs) {
-        Some(side) if 5 * (udp.len() + silent) < suspects.len() => Finding(vec![Partition], side, DOWN),
-        Some(side) if udp.len() >= 10 * suspects.len().max(1) => Finding(vec![ClosedUdp, LossyPath], side, &[UdpFailed]),
+        Some(side) if 5 * (udp.len() + silent) < suspects.len() => {
+            Finding(vec![Partition], side, DOWN)
+        }
+        Some(side) if udp.len() >= 10 * suspects.len().max(1) => {
+            Finding(vec![ClosedUdp, LossyPath], side, &[UdpFailed])
+        }
         _ if udp.len() + silent == 0 => whole(&[Partition, Loss], DOWN),
         _ if udp.is_empty() => whole(&[Frozen, Starved, Loss], &[FallbackFailed, Suspect, Refuted]),
         _ => whole(&[Loss], &[UdpFailed, FallbackFailed, Suspect, Refuted]),

@@ -35,7 +35,9 @@ fn leader<'a>(incident: &Incident<'a>) -> Option<&'a str> {
 /// Renames a fault of one node if that node was the leader and lost its office.
 pub(super) fn of_leader<'a>(incident: &Incident<'a>, mut found: Finding<'a>) -> Finding<'a> {
     let [from, _] = incident.period();
-    let has_successor = incident.around(&[NewLeader, Elected]).any(|e| e.time > from && !found.1.contains(&&*e.node));
+    let has_successor = incident
+        .around(&[NewLeader, Elected])
+        .any(|e| e.time > from && !found.1.contains(&&*e.node));
     let is_deposed = has_successor || incident.of(LOST).next().is_some();
     // A server that is isolated loses the leader too, but the others keep it.
     if is_deposed && leader(incident).is_some_and(|leader| found.1 == [leader]) {
@@ -64,7 +66,9 @@ fn is_leaderless(incident: &Incident<'_>) -> bool {
     let latest = incident.cluster.events.iter().rfind(shows_leader);
     let end = incident.cluster.writers[last.writer].end.unwrap_or(last.time);
     let is_repeated = incident.of(LEADERLESS).nth(1).is_some() || last.message != ElectionTimeout;
-    is_repeated && end - last.time < 3 * ELECTION && latest.is_none_or(|e| last.time - e.time > ELECTION / 2)
+    is_repeated
+        && end - last.time < 3 * ELECTION
+        && latest.is_none_or(|e| last.time - e.time > ELECTION / 2)
 }
 
 /// Finds servers that started with a Raft configuration that lacks their address.
@@ -77,7 +81,13 @@ fn new_addresses<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     };
     let starts = incident.around(&[InitialConfiguration]).take(100);
     let nodes: Vec<_> = starts.filter(has_moved).map(|start| &*start.node).collect();
-    (!nodes.is_empty()).then(|| Finding(vec![Cause::NewAddresses], nodes, &[InitialConfiguration, VoteFailed, LeaderTimeout]))
+    (!nodes.is_empty()).then(|| {
+        Finding(
+            vec![Cause::NewAddresses],
+            nodes,
+            &[InitialConfiguration, VoteFailed, LeaderTimeout],
+        )
+    })
 }
 
 /// Finds out why there is no quorum.
@@ -96,19 +106,42 @@ fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let campaigners: BTreeSet<_> = incident.of(&[ElectionTimeout]).map(|e| e.writer).collect();
     let last_vote = incident.of(&[VoteFailed]).next_back();
     let (causes, nodes, messages): (&[_], _, &[_]) = match () {
-        () if has(NoPeers) && has(Left) && !has(BootstrapDisabled) && campaigners.is_empty() => (&[Cause::NoPeers], vec![], &[Left, NoPeers, NoLeader]),
-        () if !wiped.is_empty() => (&[Cause::WipedData], wiped, &[InitialConfiguration, NotVoter, NoPeers, NoLeader]),
-        () if !moved.is_empty() => (&[Cause::WipedData, Cause::NewAddresses], moved, &[Conflict, SteppedDown, VoteFailed]),
-        () if incident.of(&[NotVoter]).next().is_some() => (&[Cause::NoVote], nodes(&[NotVoter]), &[NotVoter, VoteFailed, NoLeader]),
-        () if campaigners.is_empty() && has(NoPeers) && has(BootstrapDisabled) => (&[Cause::LostQuorum, Cause::WipedData], vec![], &[BootstrapDisabled, NoPeers, NoLeader]),
-        () if campaigners.is_empty() && has(NoPeers) => (&[Cause::Bootstrap], vec![], &[NoPeers, NoLeader]),
+        () if has(NoPeers) && has(Left) && !has(BootstrapDisabled) && campaigners.is_empty() => {
+            (&[Cause::NoPeers], vec![], &[Left, NoPeers, NoLeader])
+        }
+        () if !wiped.is_empty() => {
+            (&[Cause::WipedData], wiped, &[InitialConfiguration, NotVoter, NoPeers, NoLeader])
+        }
+        () if !moved.is_empty() => {
+            (&[Cause::WipedData, Cause::NewAddresses], moved, &[Conflict, SteppedDown, VoteFailed])
+        }
+        () if incident.of(&[NotVoter]).next().is_some() => {
+            (&[Cause::NoVote], nodes(&[NotVoter]), &[NotVoter, VoteFailed, NoLeader])
+        }
+        () if campaigners.is_empty() && has(NoPeers) && has(BootstrapDisabled) => (
+            &[Cause::LostQuorum, Cause::WipedData],
+            vec![],
+            &[BootstrapDisabled, NoPeers, NoLeader],
+        ),
+        () if campaigners.is_empty() && has(NoPeers) => {
+            (&[Cause::Bootstrap], vec![], &[NoPeers, NoLeader])
+        }
         () if campaigners.is_empty() => return None,
-        () if last_vote.is_some_and(|e| e.failure == Failure::Refused) || campaigners.len() > 1 || is_only_survivor(incident) => {
+        () if last_vote.is_some_and(|e| e.failure == Failure::Refused)
+            || campaigners.len() > 1
+            || is_only_survivor(incident) =>
+        {
             (&[Cause::LostQuorum], nodes(&[VoteFailed]), &[Failed, VoteFailed, ElectionTimeout])
         }
         // The other servers' logs show whether they are running.
-        () if incident.cluster.writers.len() > 1 && incident.of(&[Suspect]).next().is_some() => return None,
-        () => (&[Cause::LostQuorum, Cause::Partition], nodes(&[VoteFailed]), &[VoteFailed, ElectionTimeout]),
+        () if incident.cluster.writers.len() > 1 && incident.of(&[Suspect]).next().is_some() => {
+            return None;
+        }
+        () => (
+            &[Cause::LostQuorum, Cause::Partition],
+            nodes(&[VoteFailed]),
+            &[VoteFailed, ElectionTimeout],
+        ),
     };
     Some(Finding(causes.to_vec(), nodes, messages))
 }
@@ -116,7 +149,9 @@ fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
 /// Returns whether the logs of the voters that a candidate cannot reach are there, and silent.
 fn is_only_survivor(incident: &Incident<'_>) -> bool {
     let voters: BTreeSet<&str> = incident.of(&[VoteFailed]).map(|event| &*event.node).collect();
-    let is_silent = |voter: &&str| incident.has_log(voter) && incident.trouble.iter().all(|e| incident.author(e) != *voter);
+    let is_silent = |voter: &&str| {
+        incident.has_log(voter) && incident.trouble.iter().all(|e| incident.author(e) != *voter)
+    };
     !voters.is_empty() && voters.iter().all(is_silent)
 }
 
@@ -125,12 +160,24 @@ fn higher_term<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let deposed = incident.of(&[NewerTerm]).next()?;
     let is_earlier = |event: &&Event| event.time <= deposed.time;
     let campaigns = incident.of(&[VoteRefused, ElectionTimeout]).take_while(is_earlier);
-    let mut campaigns = campaigns.filter(|e| e.node == deposed.node || incident.author(e) == deposed.node);
+    let mut campaigns =
+        campaigns.filter(|e| e.node == deposed.node || incident.author(e) == deposed.node);
     // A leader that was itself frozen or isolated also finds a newer term.
-    let was_absent = incident.of(&[SteppedDown, Refuted, LeaderTimeout]).take_while(is_earlier).any(|e| {
-        if e.message == LeaderTimeout { incident.author(e) != deposed.node && e.writer != deposed.writer } else { e.writer == deposed.writer && deposed.time - e.time > 5 * SECOND }
-    });
-    (campaigns.next().is_some() && !was_absent).then(|| Finding(vec![Cause::HigherTerm], vec![&deposed.node], &[ReplicationFailed, VoteRefused, NewerTerm]))
+    let was_absent =
+        incident.of(&[SteppedDown, Refuted, LeaderTimeout]).take_while(is_earlier).any(|e| {
+            if e.message == LeaderTimeout {
+                incident.author(e) != deposed.node && e.writer != deposed.writer
+            } else {
+                e.writer == deposed.writer && deposed.time - e.time > 5 * SECOND
+            }
+        });
+    (campaigns.next().is_some() && !was_absent).then(|| {
+        Finding(
+            vec![Cause::HigherTerm],
+            vec![&deposed.node],
+            &[ReplicationFailed, VoteRefused, NewerTerm],
+        )
+    })
 }
 
 /// Finds a leader that gossip separates from the other servers while Raft is undisturbed.
@@ -144,11 +191,20 @@ fn failed_in_gossip<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     }
     // Raft would have noticed within one election timeout.
     let lasts = |failed: &&Event| {
-        let is_back = |e: &Event| e.writer == failed.writer && e.node == failed.node && (0..ELECTION).contains(&(e.time - failed.time));
-        cluster.writers[failed.writer].end > Some(failed.time + ELECTION) && !incident.around(&[Joined]).any(is_back)
+        let is_back = |e: &Event| {
+            e.writer == failed.writer
+                && e.node == failed.node
+                && (0..ELECTION).contains(&(e.time - failed.time))
+        };
+        cluster.writers[failed.writer].end > Some(failed.time + ELECTION)
+            && !incident.around(&[Joined]).any(is_back)
     };
     let is_server = |name: &str| cluster.servers.contains(name);
-    let failures = incident.of(&[Failed]).filter(|e| is_server(&e.node) && is_server(incident.author(e)));
-    let pairs: Vec<_> = failures.take(100).filter(lasts).map(|e| [incident.author(e), &*e.node]).collect();
-    (super::probes::center(&pairs) == Some(leader)).then(|| Finding(vec![Cause::LeaderFailedInGossip], vec![leader], &[NewLeader, Failed, NoLeader]))
+    let failures =
+        incident.of(&[Failed]).filter(|e| is_server(&e.node) && is_server(incident.author(e)));
+    let pairs: Vec<_> =
+        failures.take(100).filter(lasts).map(|e| [incident.author(e), &*e.node]).collect();
+    (super::probes::center(&pairs) == Some(leader)).then(|| {
+        Finding(vec![Cause::LeaderFailedInGossip], vec![leader], &[NewLeader, Failed, NoLeader])
+    })
 }

@@ -114,7 +114,7 @@ fn read_file(survey: &mut Survey, path: &Path) -> Result<Option<(String, String)
 
 /// Reads the exports and configuration files in and below a directory.
 fn read_directory(survey: &mut Survey, directory: &Path) -> Result<(), Failure> {
-    let paths = files_below(directory, MAX_DEPTH);
+    let paths = files_below(directory);
     let (mut has_exports, mut skipped) = (false, Vec::new());
     let mut configs = Vec::new();
     for path in &paths {
@@ -151,7 +151,12 @@ fn is_config(path: &Path, (name, text): &(String, String)) -> bool {
         && !imported().is_err_and(|problems| is_foreign(&problems))
 }
 
-fn files_below(directory: &Path, depth: usize) -> Vec<PathBuf> {
+/// Returns the visible files in a directory and its subdirectories, sorted by path.
+pub fn files_below(directory: &Path) -> Vec<PathBuf> {
+    files_within(directory, MAX_DEPTH)
+}
+
+fn files_within(directory: &Path, depth: usize) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).into_iter().flatten().filter_map(Result::ok);
     let visible = entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));
     let mut paths: Vec<PathBuf> = visible.map(|entry| entry.path()).collect();
@@ -159,7 +164,7 @@ fn files_below(directory: &Path, depth: usize) -> Vec<PathBuf> {
     let below = |path: PathBuf| match depth {
         _ if path.is_file() => vec![path],
         0 | 1 => Vec::new(),
-        _ => files_below(&path, depth - 1),
+        _ => files_within(&path, depth - 1),
     };
     paths.into_iter().flat_map(below).collect()
 }

@@ -12,6 +12,9 @@ use wavetank::{
     scenarios::apportion,
 };
 
+#[cfg(feature = "clusters")]
+pub(super) use cluster::files_below;
+
 use super::check::wrap;
 use crate::{
     exit::{Exit, Failure},

@@ -42,6 +42,8 @@ causes! {
         "Check the interface's drop counters, and run `mtr` to the node."
     Loss "packet loss" "Packets were lost throughout the network."
         "Estimate the loss with `wavetank import`."
+    Latency "high latency" "Packets to and from NODE took longer than a probe may."
+        "Measure the round-trip time, and compare it with `probe_timeout`."
     WrongKey "wrong key" "NODE used another gossip key than the other nodes."
         "Compare the `encrypt` setting and the keyring file in the data directory."
     WrongLabel "wrong label" "NODE used another cluster label than the other nodes."

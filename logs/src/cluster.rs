@@ -134,7 +134,8 @@ impl Cluster {
                 let later = &events[events.partition_point(|e| e.time < start - SAME_TIME)..];
                 later.iter().take_while(|e| e.time < start + 10 * SECOND).find(is_join)
             };
-            if let Some(own) = starts.iter().rev().find_map(first_join) {
+            let stated = events.iter().rfind(|event| event.message == Message::OwnName);
+            if let Some(own) = stated.or_else(|| starts.iter().rev().find_map(first_join)) {
                 writer.name.clone_from(&own.node);
             }
             starts.extend(
@@ -144,6 +145,11 @@ impl Cluster {
             starts.dedup_by(|later, first| *later - *first <= SAME_TIME);
             writer.starts = starts;
         }
+        // A banner has no time. At a high log level, the next line may be much later.
+        let verbose: BTreeSet<usize> =
+            self.events.iter().filter(is_join).map(|e| e.writer).collect();
+        self.events
+            .retain(|event| event.message != Message::Started || verbose.contains(&event.writer));
     }
 
     /// Shifts each log by the difference at which most of its joins and failures match those of the
@@ -191,6 +197,9 @@ impl Cluster {
     /// Names the nodes that lines give only by address, and the writers that did not log their start.
     fn name_nodes(&mut self) {
         use Message::*;
+        for event in self.events.iter_mut().filter(|event| event.message == OwnAddress) {
+            event.node.clone_from(&self.writers[event.writer].name);
+        }
         let mut names: BTreeMap<String, Vec<(Millis, String)>> = BTreeMap::new();
         let mut fallbacks: BTreeMap<usize, &Event> = BTreeMap::new();
         for event in self.events.iter().filter(|event| !event.is_wan) {
@@ -252,7 +261,7 @@ impl Cluster {
             let author = &self.writers[event.writer].name;
             match event.message {
                 Follower | Elected | InitialConfiguration => event.node.clone_from(author),
-                Started | Stopping | SteppedDown | NoPeers | NotVoter => {
+                SendFailed | Started | Stopping | SteppedDown | NoPeers | NotVoter => {
                     event.node.clone_from(author)
                 }
                 _ => {}

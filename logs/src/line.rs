@@ -179,6 +179,13 @@ pub fn origin(prefix: &str) -> &str {
         return pod.split('/').next().unwrap_or(pod);
     }
     let is_process = |word: &str| word.ends_with("]:") && !word.starts_with('[');
+    // Without a process ID, only the position tells the host.
+    if MONTHS.contains(&first) {
+        return words
+            .nth(2)
+            .filter(|_| words.next().is_some_and(|w| w.ends_with(':')))
+            .unwrap_or("");
+    }
     let mut before = first;
     for word in words.take(5) {
         if word == "|" && before == first || is_process(word) {

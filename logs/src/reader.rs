@@ -6,7 +6,10 @@ use std::{
     io::{self, BufRead, Read},
 };
 
-use wavetank::{operator::Message, scenarios::Software};
+use wavetank::{
+    operator::Message::{self, OwnAddress, OwnName, Release, Started},
+    scenarios::Software,
+};
 
 use crate::{
     Cluster, Millis, SECOND, Writer,
@@ -138,7 +141,7 @@ impl Reader {
             let Some(&writer) = writers.get(origin) else { continue };
             self.identify(&text);
             let own_time = line::time(&text);
-            let is_banner = matches!(message, Message::Started | Message::Release);
+            let is_banner = matches!(message, Started | Release | OwnName | OwnAddress);
             time = own_time.or(time);
             let event = || Event::new(writer, number, message, fields, text.split_at(start));
             match time {

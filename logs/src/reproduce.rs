@@ -82,6 +82,7 @@ impl Cause {
             }
             Self::UnreachableAddress => Once("for: TIME, bad-address: NODES"),
             Self::LossyPath => Once("for: TIME, loss: {nodes: NODES, probability: 50%}"),
+            Self::Latency => Once("for: TIME, delay: {nodes: NODES, latency: 600ms}"),
             Self::Loss => Once("for: TIME, loss: 25%"),
             Self::WrongKey => {
                 Once("set-config: {nodes: NODES, config: {encryption: {keys: [1], primary: 1}}}")

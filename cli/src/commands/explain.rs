@@ -88,13 +88,15 @@ enum Format {
     Svg,
 }
 
-pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
+impl Args {
+    /// Returns whether the inputs are logs rather than a scenario.
     #[cfg(feature = "clusters")]
-    if let Some(first) = &args.scenario
-        && (!args.logs.is_empty() || super::logs::is_input(first))
-    {
-        return explain_logs(args, &[std::slice::from_ref(first), &args.logs].concat(), screen);
+    pub(super) fn has_logs(&self) -> bool {
+        !self.logs.is_empty() || self.scenario.as_deref().is_some_and(super::logs::is_input)
     }
+}
+
+pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if !args.logs.is_empty() || args.out.is_some() {
         let why = "`--out` and several inputs need logs, and a build with all features";
         return Err(Failure::Usage(why.to_owned()));
@@ -180,13 +182,13 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 
 /// Explains the worst incident in logs, and reproduces it if `--out` is given.
 #[cfg(feature = "clusters")]
-fn explain_logs(args: &Args, inputs: &[String], screen: &Screen) -> Result<Exit, Failure> {
+pub fn perform_on_logs(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     use super::logs;
     if args.format == Format::Svg || args.list || args.problem.is_some() || args.about.is_some() {
         let why = "`--list`, `--problem`, `--about` and `--format svg` need a scenario, not logs";
         return Err(Failure::Usage(why.to_owned()));
     }
-    let cluster = logs::read(inputs, screen)?;
+    let cluster = logs::read(args.scenario.iter().chain(&args.logs), screen)?;
     let incidents = cluster.incidents();
     if args.format == Format::Text {
         screen.print(&logs::text(&cluster, &incidents, screen))?;

@@ -57,7 +57,10 @@ pub fn is_input(argument: &str) -> bool {
 }
 
 /// Reads all inputs, with a progress bar.
-pub fn read(arguments: &[String], screen: &Screen) -> Result<Cluster, Failure> {
+pub fn read<'a>(
+    arguments: impl Iterator<Item = &'a String>,
+    screen: &Screen,
+) -> Result<Cluster, Failure> {
     let below = |argument: &String| match PathBuf::from(argument) {
         // Notes and configurations can quote log lines.
         path if path.is_dir() => {
@@ -65,7 +68,7 @@ pub fn read(arguments: &[String], screen: &Screen) -> Result<Cluster, Failure> {
         }
         path => vec![path],
     };
-    let paths: Vec<PathBuf> = arguments.iter().flat_map(below).collect();
+    let paths: Vec<PathBuf> = arguments.flat_map(below).collect();
     let bar = progress::bar(screen, "{bar:20}  {elapsed:>3}  {bytes} of {total_bytes}");
     bar.set_length(paths.iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum());
     let mut reader = Reader::default();
@@ -185,15 +188,22 @@ pub fn text(cluster: &Cluster, incidents: &[Incident<'_>], screen: &Screen) -> S
             );
         }
     }
-    let rows = incident.timeline().into_iter().map(|step| {
-        let [from, until] =
-            step.period.map(|time| if cluster.has_times() { clock(time) } else { String::new() });
-        let until = if until == from { String::new() } else { until };
-        [step.text, from, until, step.lines.to_string(), step.logs.to_string()]
-            .map(Cell::from)
-            .to_vec()
-    });
-    page.section(&Table::new(&["Timeline", "first", "last", ">lines", ">logs"], rows));
+    page.heading("Timeline");
+    for step in incident.timeline() {
+        let [from, until] = step.period.map(clock);
+        let logs = Some(format!(" in {} logs", step.logs)).filter(|_| step.logs > 1);
+        let until =
+            Some(format!(", until {until}")).filter(|_| until != from && cluster.has_times());
+        let count = format!(
+            " ({} lines{}{})",
+            step.lines,
+            logs.unwrap_or_default(),
+            until.unwrap_or_default()
+        );
+        let from = if cluster.has_times() { from + "\u{a0} " } else { String::new() };
+        let count = if step.lines > 1 { &count } else { "" };
+        page.paragraph(2, style::NONE, &format!("{from}{}{count}", step.text));
+    }
     page.heading("Evidence");
     for event in &incident.evidence {
         let file = cluster.writers[event.writer].file.rsplit('/').next().unwrap_or_default();

@@ -41,6 +41,8 @@ pub fn perform(mut command: Command, screen: &Screen) -> Result<Exit, Failure> {
                 scenarios.clear();
             }
         }
+        #[cfg(feature = "clusters")]
+        Command::Explain(args) if args.has_logs() => return explain::perform_on_logs(args, screen),
         Command::Explain(explain::Args { scenario, source, .. })
         | Command::Fuzz(fuzz::Args { scenario, source, .. })
         | Command::Play(play::Args { scenario, source, .. })

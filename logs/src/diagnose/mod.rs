@@ -27,7 +27,8 @@ const DECISIVE: [(Message, &[Cause]); 3] = [
 ];
 
 /// The candidates for messages that no rule explains, the most telling message first.
-const REMAINING: [(Message, &[Cause]); 24] = [
+const REMAINING: [(Message, &[Cause]); 25] = [
+    (SendFailed, &[Cause::OneWay, Cause::Partition]),
     (ResolveFailed, &[Cause::Discovery]),
     (JoinFailed, &[Cause::FailedJoin]),
     (Undecryptable, &[Cause::WrongKey]),
@@ -155,9 +156,7 @@ impl<'a> Incident<'a> {
             let mut all = self.of(wanted).chain(self.around(wanted).rev());
             all.clone().find(is_about).or_else(|| all.next())
         };
-        let fallback = self.of(&[]).chain(self.trouble.first().copied());
         let mut evidence: Vec<_> = messages.iter().filter_map(first).take(MAX_EVIDENCE).collect();
-        evidence.extend(fallback.filter(|_| messages.is_empty()));
         evidence.sort_by_key(|event| event.time);
         (self.causes, self.nodes, self.evidence) = (causes, nodes, evidence);
         Some(self)

@@ -98,6 +98,9 @@ impl<'a, 'b> Suspected<'a, 'b> {
                 &[Stopped],
                 &[Suspect, ReplicationFailed, SyncFailed, VoteFailed, Failed, Started],
             );
+        } else if let [first, _, _, ..] = only(&self.own, SendFailed)[..] {
+            let cause = if first.value.contains("not permitted") { OneWay } else { Partition };
+            return self.found(&[cause], &[SendFailed, Suspect, Refuted, Failed]);
         } else if 10 * (suspected + suspects) <= udp + own_udp && !is_dead && silent == 0 {
             return self.without_suspicions();
         } else if self.about.is_empty() {
@@ -105,20 +108,24 @@ impl<'a, 'b> Suspected<'a, 'b> {
         }
         let has_log = self.incident.has_log(self.node);
         let is_mixed = 5 * (udp + own_udp) >= suspected + suspects && udp + own_udp >= 3;
+        // Under packet loss, many connections fail before they are accepted.
+        let is_unresponsive = silent > 0 && 10 * silent >= 7 * suspected;
+        let own_silent = Self::failures(&only(&self.own, FallbackFailed), Failure::Silent);
         match () {
-            () if silent > 0
-                && 2 * silent >= suspected
+            () if is_unresponsive && udp + own_udp == 0 && own_silent >= 3.max(suspects / 2) => {
+                self.found(&[Latency], &[FallbackFailed, Suspect, Refuted])
+            }
+            () if is_unresponsive && has_log && self.stalls_often() => {
+                self.found(&[Starved], &[FallbackFailed, UdpFailed, Suspect, Refuted])
+            }
+            () if is_unresponsive
                 && !is_mixed
-                && (has_log && 3 * suspects <= suspected || udp == 0 && silent >= suspected) =>
+                && (has_log || 6 * only(&self.about, Failed).len() >= suspected) =>
             {
                 self.found(&[Frozen], &[FallbackFailed, Suspect, Failed, Refuted])
             }
-            () if silent > 0
-                && 10 * silent >= 7 * suspected
-                && has_log
-                && Self::failures(&self.own, Failure::Silent) * 3 < silent =>
-            {
-                self.found(&[Starved], &[FallbackFailed, UdpFailed, Suspect, Refuted])
+            () if is_unresponsive && udp == 0 => {
+                self.found(&[Frozen, Starved, Latency], &[FallbackFailed, Suspect, Failed])
             }
             // Its own connections work, and none reaches it.
             () if udp == 0
@@ -144,14 +151,31 @@ impl<'a, 'b> Suspected<'a, 'b> {
         }
     }
 
+    /// Returns whether the node keeps refuting suspicions, which it can do only between stalls.
+    fn stalls_often(&self) -> bool {
+        let refuted = only(&self.own, Refuted);
+        let gaps =
+            refuted.windows(2).map(|pair| pair[1].time - pair[0].time).filter(|gap| *gap > SECOND);
+        let short = gaps.clone().filter(|gap| *gap <= self.slowest()).count();
+        short >= 3 && 2 * short >= gaps.count()
+    }
+
     /// Returns whether the node's process started again after the first sign of trouble.
     fn has_restarted(&self) -> bool {
         let [from, until] = self.incident.period();
         let first = self.about.first().map_or(from, |event| event.time);
-        let own = self.incident.cluster.writers.iter().filter(|writer| writer.name == self.node);
-        own.flat_map(|writer| writer.starts.iter().enumerate()).any(|(earlier, start)| {
-            let since = if earlier > 0 { first - 5 * SECOND } else { first };
-            (since..until + 60 * SECOND).contains(start)
+        let is_start = |event: &&Event| {
+            matches!(event.message, Started | Joined)
+                && event.node == self.node
+                && self.incident.author(event) == self.node
+        };
+        self.incident.context.iter().filter(is_start).any(|start| {
+            let is_first = self.incident.cluster.writers[start.writer]
+                .starts
+                .first()
+                .is_none_or(|earliest| start.time - earliest < 3 * SECOND);
+            (if is_first { first } else { first - 5 * SECOND }..until + 60 * SECOND)
+                .contains(&start.time)
         })
     }
 

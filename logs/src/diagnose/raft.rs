@@ -74,10 +74,14 @@ fn is_leaderless(incident: &Incident<'_>) -> bool {
 /// Finds servers that started with a Raft configuration that lacks their address.
 fn new_addresses<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let has_moved = |start: &&Event| {
-        let is_own = |e: &&Event| e.node == start.node && e.time >= start.time - 2 * SECOND;
-        let own = incident.around(&[Joined, Follower]).find(is_own);
+        let later =
+            incident.around(&[Joined, Follower]).filter(|e| e.time >= start.time - 2 * SECOND);
         let is_listed = |own: &Event| start.value.split(' ').any(|address| address == own.address);
-        start.value.contains(['.', ':']) && own.is_some_and(|own| !is_listed(own))
+        let is_unused = |address| later.clone().all(|event| event.address != address);
+        // A server that left was removed, and then all the other addresses are in use.
+        start.value.contains(['.', ':'])
+            && later.clone().find(|e| e.node == start.node).is_some_and(|own| !is_listed(own))
+            && start.value.split(' ').any(is_unused)
     };
     let starts = incident.around(&[InitialConfiguration]).take(100);
     let nodes: Vec<_> = starts.filter(has_moved).map(|start| &*start.node).collect();
@@ -94,6 +98,7 @@ fn new_addresses<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
 fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let nodes = |messages| incident.of(messages).map(|e| &*e.node).collect::<Vec<_>>();
     let has = |message| incident.around(&[message]).next().is_some();
+    let has_no_peers = incident.of(&[NoPeers]).next().is_some();
     let is_wiped = |start: &&Event| {
         let has_run = incident.cluster.writers[start.writer].starts[0] < start.time - 2 * SECOND;
         !start.value.contains(['.', ':']) && (has_run || nodes(&[Conflict]).contains(&&*start.node))
@@ -103,10 +108,17 @@ fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let mut moved = nodes(&[VoteFailed]);
     let conflicts: BTreeSet<_> = incident.around(&[Conflict, Moved]).map(|e| &*e.node).collect();
     moved.retain(|node| conflicts.contains(node));
-    let campaigners: BTreeSet<_> = incident.of(&[ElectionTimeout]).map(|e| e.writer).collect();
+    let [_, until] = incident.period();
+    let campaigns = incident.of(&[ElectionTimeout]).filter(|e| until - e.time < 2 * ELECTION);
+    let campaigners: BTreeSet<_> = campaigns.map(|event| incident.author(event)).collect();
+    let is_missed = |node: &&str| {
+        incident
+            .of(&[LeaderTimeout, VoteFailed, ReplicationFailed])
+            .any(|e| e.node == *node && incident.author(e) != *node)
+    };
     let last_vote = incident.of(&[VoteFailed]).next_back();
     let (causes, nodes, messages): (&[_], _, &[_]) = match () {
-        () if has(NoPeers) && has(Left) && !has(BootstrapDisabled) && campaigners.is_empty() => {
+        () if has_no_peers && has(Left) && !has(BootstrapDisabled) && campaigners.is_empty() => {
             (&[Cause::NoPeers], vec![], &[Left, NoPeers, NoLeader])
         }
         () if !wiped.is_empty() => {
@@ -118,12 +130,12 @@ fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
         () if incident.of(&[NotVoter]).next().is_some() => {
             (&[Cause::NoVote], nodes(&[NotVoter]), &[NotVoter, VoteFailed, NoLeader])
         }
-        () if campaigners.is_empty() && has(NoPeers) && has(BootstrapDisabled) => (
+        () if campaigners.is_empty() && has_no_peers && has(BootstrapDisabled) => (
             &[Cause::LostQuorum, Cause::WipedData],
             vec![],
             &[BootstrapDisabled, NoPeers, NoLeader],
         ),
-        () if campaigners.is_empty() && has(NoPeers) => {
+        () if campaigners.is_empty() && has_no_peers => {
             (&[Cause::Bootstrap], vec![], &[NoPeers, NoLeader])
         }
         () if campaigners.is_empty() => return None,
@@ -132,6 +144,14 @@ fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
             || is_only_survivor(incident) =>
         {
             (&[Cause::LostQuorum], nodes(&[VoteFailed]), &[Failed, VoteFailed, ElectionTimeout])
+        }
+        () if campaigners.iter().all(is_missed) && incident.of(&[Suspect]).next().is_none() => {
+            let found = Finding(
+                vec![Cause::Partition],
+                campaigners.into_iter().collect(),
+                &[SteppedDown, LeaderTimeout, VoteFailed],
+            );
+            return Some(of_leader(incident, found));
         }
         // The other servers' logs show whether they are running.
         () if incident.cluster.writers.len() > 1 && incident.of(&[Suspect]).next().is_some() => {

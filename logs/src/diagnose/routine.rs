@@ -28,15 +28,22 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
     let times = |messages: &[_]| -> Vec<Millis> {
         cluster.events.iter().filter(|e| messages.contains(&e.message)).map(|e| e.time).collect()
     };
-    let (leaders, leaderless) =
-        (times(&[NewLeader, Elected]), times(&[NoLeader, NoServers, ElectionTimeout]));
+    let (elected, campaigns) = (times(&[NewLeader, Elected]), times(&[ElectionTimeout]));
+    let (leaderless, serverless) = (times(&[NoLeader, ElectionTimeout]), times(&[NoServers]));
+    // At a high log level, only the loss of a leader shows that there was one.
+    let shows_leader = |event: &&Event| match event.message {
+        LeaderTimeout => elected.is_empty() && !event.node.is_empty(),
+        message => matches!(message, NewLeader | Elected),
+    };
+    let leaders: Vec<Millis> = cluster.events.iter().filter(shows_leader).map(|e| e.time).collect();
     let planned = planned_stops(cluster);
-    let stops = planned
-        .iter()
-        .filter(|(node, _)| cluster.servers.is_empty() || cluster.servers.contains(**node));
-    let mut stops: Vec<Millis> =
-        stops.flat_map(|(_, all)| all).map(|period| *period.start()).collect();
-    stops.sort_unstable();
+    let is_server = |node: &str| cluster.servers.is_empty() || cluster.servers.contains(node);
+    let restarts = planned.iter().filter(|(node, _)| is_server(node)).flat_map(|(_, all)| all);
+    // A server can cause an election both when it leaves and when it returns.
+    let mut changes: Vec<Millis> = restarts
+        .flat_map(|period| [*period.start(), period.end() - SETTLING - 2 * SECOND])
+        .collect();
+    changes.sort_unstable();
     let mut peers = vec![Vec::new(); cluster.writers.len()];
     for event in
         cluster.events.iter().filter(|e| e.message == Joined && e.node != cluster.author(e))
@@ -47,43 +54,50 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
     let is_planned = |node: &str, time| {
         planned.get(node).is_some_and(|all| all.iter().any(|period| period.contains(&time)))
     };
-    // After a start or a stop, errors are routine until there is a leader, unless none comes.
-    let awaits_leader = |since: Millis, time: Millis| match next(&leaders, since) {
-        Some(leader) if leader - since <= FIRST_ELECTION => time <= leader + 2 * SECOND,
+    let recurs = |times: &[Millis], since: Millis| {
+        next(times, since + SETTLING).is_some_and(|late| late - since <= FIRST_ELECTION)
+    };
+    // After a start, errors are routine until there is a leader, unless none comes.
+    let awaits_leader = |start: Millis, time: Millis| match next(&leaders, start) {
+        Some(leader) if leader - start <= FIRST_ELECTION => time <= leader + 2 * SECOND,
         _ => {
-            next(&leaderless, since + SETTLING).is_none_or(|late| late - since > FIRST_ELECTION)
-                && time <= since + SETTLING
+            let rounds = campaigns.iter().skip(campaigns.partition_point(|time| *time < start));
+            let rounds = rounds.take_while(|time| **time < start + SETTLING).count();
+            time <= start + SETTLING
+                && !recurs(&leaderless, start)
+                && rounds <= 2 * cluster.writers.len()
         }
+    };
+    let is_handover = |time: Millis| {
+        let is_short = |change: Millis| {
+            next(&leaders, time - 2 * SECOND).is_some_and(|leader| leader - change <= 2 * SETTLING)
+        };
+        previous(&changes, time).is_some_and(is_short)
     };
     let is_trouble = |event: &&Event| {
         let (writer, time) = (&cluster.writers[event.writer], event.time);
         let start = previous(&writer.starts, time + 2 * SECOND);
         let is_starting = start.is_some_and(|start| time - start <= SETTLING);
-        let is_handover = || previous(&stops, time).is_some_and(|stop| awaits_leader(stop, time));
         let is_excused = || is_planned(&event.node, time) || is_planned(&writer.name, time);
         match event.message {
             Joined | Gone | Left | Moved | Rejoining | Started | Stopping | Release | Server => {
                 false
             }
             NewLeader | NewId | Bootstrapped | BootstrapDisabled | Follower | Elected => false,
-            InitialConfiguration | NewConfiguration => false,
+            InitialConfiguration | NewConfiguration | OwnName | OwnAddress => false,
             Undecryptable | WrongLabel | DuplicateId | SeveralBootstrap => true,
             _ if event.failure == Failure::Key => true,
             JoinFailed | ResolveFailed => {
                 next(&peers[event.writer], start.unwrap_or(Millis::MIN)).is_none()
             }
-            LeaderTimeout if !event.node.is_empty() => !is_excused(),
+            NoServers => !is_starting || start.is_some_and(|start| recurs(&serverless, start)),
+            LeaderTimeout if !event.node.is_empty() => !is_excused() && !is_handover(time),
+            VoteFailed | VoteRefused | NewerTerm | SteppedDown if is_excused() => false,
             LeaderTimeout | ElectionTimeout | VoteFailed | VoteRefused | NewerTerm | NoLeader
-            | NoServers | NoPeers | NotVoter => {
-                !start.is_some_and(|start| awaits_leader(start, time))
-                    && !is_handover()
-                    && !(event.message == VoteFailed && is_planned(&event.node, time))
+            | NoPeers | NotVoter => {
+                !start.is_some_and(|start| awaits_leader(start, time)) && !is_handover(time)
             }
-            Refuted | Misaddressed | RingEmpty | RpcFailed
-                if is_starting && event.message != Misaddressed =>
-            {
-                false
-            }
+            Refuted | RingEmpty | RpcFailed if is_starting => false,
             _ => !is_excused(),
         }
     };

@@ -74,6 +74,8 @@ messages! {
         "Failed fallback TCP ping: {error}",
         "Failed TCP fallback ping: {error}",
     ]
+    /// The writer's own host refused to send a UDP packet.
+    SendFailed Err "memberlist" ["sendto: {value}"]
     /// A periodic push/pull sync failed.
     SyncFailed Err "memberlist" [
         "Push/Pull with {node} failed: {error}",
@@ -154,6 +156,10 @@ messages! {
     ]
     /// The writer's release.
     Release Info "agent" ["Version: {value}", "version=\"(version={value},"]
+    /// The writer's name.
+    OwnName Info "agent" ["Node name: '{node}'", "Using memberlist cluster node name name={node}"]
+    /// The writer's address.
+    OwnAddress Info "agent" ["Cluster Addr: {address} (LAN"]
     /// An agent has no server that leads.
     NoLeader Err "agent" ["No cluster leader"]
     /// A client knows no server.
@@ -268,6 +274,7 @@ messages! {
     RingQuorumLost Warn "ring" [
         "live replicas required, could only find {_} - unhealthy instances: {value}",
         "live replicas required",
+        "healthy replica required",
         "too many unhealthy instances in the ring",
     ]
     /// An instance in the ring has stopped sending heartbeats.

@@ -1,0 +1,3 @@
+//! Tests of the diagnosis on real and simulated logs.
+
+mod simulated;

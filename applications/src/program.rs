@@ -48,7 +48,9 @@ pub enum CallError {
     Refused,
     /// The process stopped before it answered.
     Reset,
-    /// The call's time limit expired.
+    /// The call's time limit expired before the request arrived.
+    Unreachable,
+    /// The call's time limit expired after the request arrived.
     Timeout,
 }
 

@@ -55,9 +55,9 @@ impl AppOutbox for Recorder<'_> {
         self.events.push((self.from, event));
     }
 
-    fn resolve_peers(&self, _: &mut Vec<AddressId>) {}
+    fn resolve_peers(&mut self, _: &mut Vec<AddressId>) {}
 
-    fn resolve_running(&self, out: &mut Vec<AddressId>) {
+    fn resolve_running(&mut self, out: &mut Vec<AddressId>) {
         out.extend((0..self.nodes).filter(|i| *i != self.from).map(AddressId));
     }
 

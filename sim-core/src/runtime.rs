@@ -554,14 +554,14 @@ impl<P: Program> Runtime<P> {
             Step::Written(..) => {}
             Step::Retransmit(id) => self.world.transmit(hosts, id),
             Step::Arrive(id) => self.arrive(hosts, id),
-            Step::Timeout(id) => self.end_call(hosts, id, Some(CallError::Timeout)),
+            Step::Timeout(id) => self.end_call(hosts, id, true),
         }
     }
 
     fn arrive(&mut self, hosts: &dyn Hosts, id: u64) {
         let Some(call) = self.world.calls.get_mut(&id) else { return };
         if !matches!(call.stage, Stage::Request(_)) {
-            return self.end_call(hosts, id, None);
+            return self.end_call(hosts, id, false);
         }
         match call.to.map_or((call.callee, Presence::Running), |address| hosts.resolve(address)) {
             (slot, Presence::Running) if self.processes[Pid::program(slot).index()].is_some() => {
@@ -581,11 +581,12 @@ impl<P: Program> Runtime<P> {
         }
     }
 
-    /// Gives the caller an error, or else the call's response.
-    fn end_call(&mut self, hosts: &dyn Hosts, id: u64, error: Option<CallError>) {
+    /// Gives the caller the call's response, unless its time limit has expired.
+    fn end_call(&mut self, hosts: &dyn Hosts, id: u64, has_expired: bool) {
         let Some(Call { from, token, stage, .. }) = self.world.calls.remove(&id) else { return };
         let result = match stage {
-            Stage::Response(result) if error.is_none() => result,
+            Stage::Response(result) if !has_expired => result,
+            Stage::Request(_) => Err(CallError::Unreachable),
             _ => Err(CallError::Timeout),
         };
         match (self.process(from.0), Input::Response(token, result)) {

@@ -111,6 +111,11 @@ pub enum Event<'a> {
     ProcessInfo { attributes: AttributesId, config: &'a Config },
     /// The process's application called join with these addresses.
     JoinCalled(&'a [AddressId]),
+    /// A DNS lookup for the process's peers failed.
+    LookupFailed,
+    /// Writes to the node's ring have failed since this time. The worst one finds `live` replicas,
+    /// and unhealthy ones at these addresses.
+    NoQuorum { since: Time, live: usize, unhealthy: &'a [AddressId] },
     /// The process's application called leave.
     LeaveCalled,
     /// A fault in the process or its host started or ended.

@@ -181,10 +181,10 @@ pub trait AppOutbox: Outbox<SharedData: Includes<Shared>> {
     fn instance_changed(&mut self, _key: u32) {}
     /// Appends the peer addresses that the current node gets from DNS and its flags, whether or not
     /// the peers are running.
-    fn resolve_peers(&self, out: &mut Vec<AddressId>);
+    fn resolve_peers(&mut self, out: &mut Vec<AddressId>);
     /// Appends the addresses of the peers that are currently running. In Kubernetes, a service's
     /// DNS name resolves only to running pods.
-    fn resolve_running(&self, out: &mut Vec<AddressId>);
+    fn resolve_running(&mut self, out: &mut Vec<AddressId>);
     /// Returns the node's zone ID, or 0 if it has no zone.
     fn zone(&self) -> u16;
     /// Returns the host's wall-clock time at process time `now` (see [`ring::WALL_START`]).

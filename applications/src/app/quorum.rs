@@ -9,7 +9,10 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_protocol::time::{Nanos, Time};
+use wavetank_protocol::{
+    member::AddressId,
+    time::{Nanos, Time},
+};
 
 use super::{
     App, Config, Entry, Event, Kind, Shared,
@@ -116,6 +119,19 @@ impl App {
     pub fn live_replicas(&self, shared: &Shared, config: &Config, wall_time: Time) -> usize {
         let replicas = self.weakest_replicas(shared, config, |_| false);
         replicas.iter().filter(|(until, _)| wall_time <= *until).count()
+    }
+
+    /// Returns the addresses of the replicas that [`Self::live_replicas`] does not count.
+    pub fn unhealthy_replicas(
+        &self,
+        shared: &Shared,
+        config: &Config,
+        wall_time: Time,
+    ) -> Vec<AddressId> {
+        let replicas = self.weakest_replicas(shared, config, |_| false);
+        let address =
+            |(_, key): (Time, u32)| shared.instance(key).address(self.store[key as usize].version);
+        replicas.into_iter().filter(|(until, _)| wall_time > *until).filter_map(address).collect()
     }
 
     /// Returns the number of replicas that a write finds in the node's ring, and the minimum number

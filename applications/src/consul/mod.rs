@@ -266,8 +266,8 @@ pub enum Response {
 /// Identifies a call when its result comes back.
 #[derive(Clone, Copy, Debug)]
 pub enum Token {
-    /// A Raft RPC.
-    Raft(raft::Token),
+    /// A Raft RPC to a server, with the address that was dialed.
+    Raft(raft::Token, raft::Server, AddressId),
     /// The forwarding attempt with this number.
     Forward(u64),
     /// The keep-alive of the connection with this number.
@@ -287,6 +287,8 @@ pub enum Token {
 pub enum Event {
     /// An event of the server's Raft.
     Raft(raft::Event),
+    /// Something that only the log of the server's Raft shows.
+    Note(raft::Note),
     /// The server found `bootstrap_expect` servers and wrote the first configuration.
     Bootstrapped,
     /// The server found an existing cluster and will wait to be added.
@@ -339,8 +341,11 @@ pub enum Event {
     Resolved(ServiceId, Time, Result<Listing, Error>),
     /// The agent now forwards operations to another server. The flag is set for those that only measure.
     Routed(AddressId, bool),
-    /// A failed keep-alive ends the calls to the server at this address.
-    KeepAliveFailed(AddressId),
+    /// A failed keep-alive ends the calls to the server at this address. Unless the flag is set, it
+    /// stands for the dial.
+    KeepAliveFailed(AddressId, bool),
+    /// No process accepted a forwarded operation at this address. Only the log shows this.
+    Refused(AddressId),
 }
 
 /// The identity and duties of an agent's process.

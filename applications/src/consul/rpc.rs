@@ -71,6 +71,8 @@ struct Connection {
     ping_at: Time,
     /// The time of its latest call.
     used: Time,
+    /// Whether the dial has succeeded.
+    is_open: bool,
 }
 
 /// An agent's servers, connections and operations in progress.
@@ -107,6 +109,7 @@ impl Router {
             address,
             ping_at: Self::UNUSED,
             used: cx.now(),
+            is_open: true,
         }));
         router
     }
@@ -165,7 +168,13 @@ impl Router {
         let Some(old) = self.connections.iter_mut().find(|old| old.address == address) else {
             self.count += 1;
             let number = self.count;
-            return self.connections.push(Connection { number, address, ping_at: now, used: now });
+            return self.connections.push(Connection {
+                number,
+                address,
+                ping_at: now,
+                used: now,
+                is_open: false,
+            });
         };
         old.used = now;
         if old.ping_at == Self::UNUSED {
@@ -277,8 +286,15 @@ impl Agent {
         match result {
             Ok(Response::Forward(Ok(done))) => self.end(cx, pending, Ok(done)),
             Ok(Response::Forward(Err(error))) => self.fail(cx, pending, error),
-            Err(CallError::Timeout) => self.fail(cx, pending, Error::Timeout),
-            Err(CallError::Refused) => self.fail(cx, pending, Error::Refused),
+            Err(CallError::Timeout | CallError::Unreachable) => {
+                self.fail(cx, pending, Error::Timeout)
+            }
+            Err(CallError::Refused) => {
+                if let Waiting::Server(_, address) = pending.waiting {
+                    cx.emit(Event::Refused(address));
+                }
+                self.fail(cx, pending, Error::Refused);
+            }
             Ok(_) | Err(CallError::Reset) => self.fail(cx, pending, Error::Connection),
         }
     }
@@ -289,11 +305,12 @@ impl Agent {
         let Some(index) = connections.iter().position(|c| c.number == number) else { return };
         if is_answered {
             connections[index].ping_at = cx.now() + KEEP_ALIVE_INTERVAL;
+            connections[index].is_open = true;
             return;
         }
-        let address = connections.remove(index).address;
+        let Connection { address, is_open, .. } = connections.remove(index);
         if self.router.pending.iter().any(|pending| pending.waits_for(address)) {
-            cx.emit(Event::KeepAliveFailed(address));
+            cx.emit(Event::KeepAliveFailed(address, is_open));
         }
         while let Some(pending) = self.router.take(|pending| pending.waits_for(address)) {
             self.fail(cx, pending, Error::Connection);

@@ -59,7 +59,8 @@ impl<C: Context<Agent>> raft::Io for RaftIo<'_, C> {
         request: raft::Request,
         timeout: Nanos,
     ) {
-        self.cx.call(address(self.peers, to), Token::Raft(token), Request::Raft(request), timeout);
+        let address = address(self.peers, to);
+        self.cx.call(address, Token::Raft(token, to, address), Request::Raft(request), timeout);
     }
 
     fn reply(&mut self, call: CallId, response: raft::Response) {
@@ -73,6 +74,10 @@ impl<C: Context<Agent>> raft::Io for RaftIo<'_, C> {
     fn emit(&mut self, event: raft::Event) {
         self.cx.emit(Event::Raft(event));
         self.events.push_back(event);
+    }
+
+    fn note(&mut self, note: raft::Note) {
+        self.cx.emit(Event::Note(note));
     }
 }
 
@@ -224,7 +229,10 @@ impl Server {
                 };
                 cx.reply(call, Response::Stats(stats));
             }
-            Input::Response(Token::Raft(token), result) => {
+            Input::Response(Token::Raft(token, to, address), result) => {
+                if let Err(error) = result {
+                    io.cx.emit(Event::Note(raft::Note::Failed(token.purpose, to, address, error)));
+                }
                 let response =
                     if let Ok(Response::Raft(answer)) = result { Some(answer) } else { None };
                 self.raft.response(&mut io, token, response);

@@ -1,8 +1,10 @@
 //! Elections: the follower's timer, candidates, and votes (`raft.go: runFollower, runCandidate`).
 
+use wavetank_protocol::member::AddressId;
+
 use super::{
-    Ballot, Event, Index, Io, PlantedBug, Purpose, RPC_TIMEOUT, Raft, Request, Response, Role, Rpc,
-    ServerId, State, Term, Token,
+    Ballot, Event, Index, Io, Note, PlantedBug, Purpose, RPC_TIMEOUT, Raft, Request, Response,
+    Role, Rpc, ServerId, State, Term, Token,
 };
 
 /// A candidate's current round.
@@ -27,14 +29,18 @@ impl Raft {
         if self.last_contact.is_some_and(|contact| io.now() - contact < timeout) {
             return;
         }
-        self.leader = None;
+        let last_leader = self.leader.take().map(|(_, address)| address);
         let may_have_vote = self.config.nonvoters_campaign && !self.is_configuration_committed;
         if self.configuration.0.len() <= usize::from(self.config.needs_peers) {
+            self.has_explained = true;
             if !std::mem::replace(&mut self.has_warned, true) {
                 io.emit(Event::NoPeers);
             }
         } else if self.configuration.has_vote(self.me.0) || may_have_vote {
+            io.note(Note::LeaderTimeout(last_leader));
             self.campaign(io, self.first_ballot());
+        } else if !std::mem::replace(&mut self.has_explained, true) {
+            io.note(Note::NotVoter(self.is_configuration_committed));
         }
     }
 
@@ -88,7 +94,7 @@ impl Raft {
     pub(super) fn vote(
         &mut self,
         io: &mut impl Io,
-        candidate: ServerId,
+        (candidate, address): (ServerId, AddressId),
         term: Term,
         last: (Term, Index),
         ballot: Ballot,
@@ -96,10 +102,17 @@ impl Raft {
         let is_checked = self.config.checks_candidates && !self.configuration.0.is_empty();
         let is_nonvoter = is_checked && !self.configuration.has_vote(candidate);
         let is_stranger = is_checked && self.configuration.get(candidate).is_none();
+        if is_stranger {
+            io.note(Note::Stranger(address));
+        }
         if is_stranger || is_nonvoter && self.config.ignores_nonvoter_terms {
             return false;
         }
-        if self.leader.is_some_and(|(id, _)| id != candidate) && ballot != Ballot::Transfer {
+        if let Some((id, leader)) = self.leader
+            && id != candidate
+            && ballot != Ballot::Transfer
+        {
+            io.note(Note::HasLeader(address, leader));
             io.emit(Event::RefusedVote(candidate));
             return false;
         }

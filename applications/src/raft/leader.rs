@@ -4,8 +4,8 @@
 use wavetank_protocol::{NEVER, Nanos, Time, time::MILLISECOND};
 
 use super::{
-    Change, Data, Entry, Event, Index, Io, PlantedBug, Purpose, RPC_TIMEOUT, Raft, Response, Role,
-    Rpc, Server, ServerId, State, Token,
+    Change, Data, Entry, Event, Index, Io, Note, PlantedBug, Purpose, RPC_TIMEOUT, Raft, Response,
+    Role, Rpc, Server, ServerId, State, Token,
 };
 
 /// `MaxAppendEntries`.
@@ -83,6 +83,7 @@ impl Raft {
         let next = self.configuration.with(change).filter(|_| self.is_stable());
         let Some(next) = next else { return false };
         io.emit(Event::Changed(change));
+        io.note(Note::Changed(change, next.clone()));
         self.configuration = next.clone();
         self.configuration_index = self.storage.last_index() + 1;
         self.is_configuration_committed = false;
@@ -267,6 +268,7 @@ impl Raft {
             // The leader steps down without taking the newer term (`handleStaleTerm`).
             Some(answer) if answer.term > self.storage.term => {
                 io.emit(Event::NewerTerm(follower.server.id));
+                io.note(Note::NewerTerm(follower.server));
                 return self.become_follower(io);
             }
             Some(Response { success, last_index, .. }) => {

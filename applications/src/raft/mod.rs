@@ -21,7 +21,7 @@ use wavetank_protocol::{
     time::{MILLISECOND, SECOND},
 };
 
-use crate::program::CallId;
+use crate::program::{CallError, CallId};
 use election::Election;
 use leader::Leadership;
 use main_thread::Deferred;
@@ -177,15 +177,20 @@ pub struct Response {
 pub struct Token {
     /// The election round or replication stream that sent it.
     owner: u64,
-    purpose: Purpose,
+    /// The kind of request.
+    pub purpose: Purpose,
 }
 
+/// The kind of a request that a server has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Purpose {
+pub enum Purpose {
+    /// A heartbeat.
     Heartbeat,
     /// Replication up to this index.
     Append(Index),
+    /// A vote or pre-vote.
     Vote,
+    /// A leadership transfer.
     TimeoutNow,
 }
 
@@ -212,6 +217,31 @@ pub enum Event {
     Committed(Index),
 }
 
+/// Something that only the server's log shows. It affects neither metrics nor the digest.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Note {
+    /// The server started with this configuration, which is at this index.
+    Started(Index, Configuration),
+    /// The server is part of a converged start with this leader.
+    Converged(Server),
+    /// The leader made a change, which results in this configuration.
+    Changed(Change, Configuration),
+    /// The follower starts an election. This was its leader's address, if it had one.
+    LeaderTimeout(Option<AddressId>),
+    /// The candidate's round ended without a winner.
+    ElectionTimeout,
+    /// The follower cannot campaign without a vote. The flag is set if its configuration is committed.
+    NotVoter(bool),
+    /// The server refused the candidate at the first address, because its leader is at the second.
+    HasLeader(AddressId, AddressId),
+    /// The server refused the candidate at this address, which is not in its configuration.
+    Stranger(AddressId),
+    /// The leader found that this server has a higher term.
+    NewerTerm(Server),
+    /// A request to a server failed at the address that was dialed.
+    Failed(Purpose, Server, AddressId, CallError),
+}
+
 /// The outside world of a Raft server, for the duration of one call.
 pub trait Io {
     /// Returns the current time.
@@ -227,6 +257,8 @@ pub trait Io {
     fn store(&mut self) -> bool;
     /// Reports an event.
     fn emit(&mut self, event: Event);
+    /// Reports something for the log, if there is one.
+    fn note(&mut self, _: Note) {}
 
     /// Returns a random time between `delay` and twice `delay` from now (`util.go: randomTimeout`).
     fn random_timeout(&mut self, delay: Nanos) -> Time {
@@ -267,7 +299,10 @@ pub struct Raft {
     /// When to check for a snapshot, and when the snapshot that blocks the main thread is restored.
     snapshot_at: Time,
     restored_at: Time,
+    /// Whether the process has reported [`Event::NoPeers`].
     has_warned: bool,
+    /// Whether the follower has logged why it cannot campaign (`didWarn`).
+    has_explained: bool,
     /// The number of election rounds and replication streams so far.
     owners: u64,
 }
@@ -300,9 +335,11 @@ impl Raft {
             snapshot_at: io.random_timeout(config.snapshot_interval),
             restored_at: NEVER,
             has_warned: false,
+            has_explained: false,
             owners: 0,
             storage,
         };
+        io.note(Note::Started(configuration_index, raft.configuration.clone()));
         io.emit(Event::Entered(Role::Follower, raft.storage.term));
         raft
     }
@@ -331,6 +368,7 @@ impl Raft {
             fires += timeout + io.random(timeout);
         }
         raft.timer = io.now() + (fires - age);
+        io.note(Note::Converged(leader));
         if leader.id == me.0 {
             raft.become_leader(io);
         }
@@ -465,7 +503,7 @@ impl Raft {
                 self.install_snapshot(io, entries);
                 true
             }
-            Rpc::Vote { last, ballot } => self.vote(io, from.0, request.term, last, ballot),
+            Rpc::Vote { last, ballot } => self.vote(io, from, request.term, last, ballot),
             Rpc::TimeoutNow => {
                 self.campaign(io, Ballot::Transfer);
                 true
@@ -496,7 +534,10 @@ impl Raft {
         match self.state {
             State::Follower => self.check_leader(io),
             State::Candidate(_) if self.has(PlantedBug::CampaignsOnce) => self.timer = NEVER,
-            State::Candidate(_) => self.campaign(io, self.first_ballot()),
+            State::Candidate(_) => {
+                io.note(Note::ElectionTimeout);
+                self.campaign(io, self.first_ballot());
+            }
             State::Leader(_) => self.check_lease(io),
         }
     }
@@ -510,6 +551,7 @@ impl Raft {
             State::Leader(_) => self.last_contact = Some(io.now()),
             State::Candidate(_) => {}
         }
+        self.has_explained = false;
         self.timer = io.random_timeout(self.config.heartbeat_timeout);
         io.emit(Event::Entered(Role::Follower, self.storage.term));
     }

@@ -17,6 +17,7 @@ use crate::{
     outcome::{Outcome, Reason},
     plan::{CrashKind, Plan, RetryJoin, Start},
     pool::{initial_address, outbox::Kernel},
+    watch::{self, emit},
 };
 
 /// The state of a process's `retry_join` loop.
@@ -190,6 +191,9 @@ impl<'p> Simulation<'p> {
             return self.schedule_attempt(slot, self.now() + POLL_INTERVAL);
         }
         attempts.is_joining = true;
+        if addresses.is_empty() && retry.dns_lag.is_some() {
+            emit!(self.lan, slot, watch::Event::LookupFailed);
+        }
         self.lan.join(slot, &addresses);
         // Once they have addresses, dskit and Alertmanager retry by their own rules.
         let kind = self.lan.config(slot).app.map(|app| app.kind);

@@ -56,7 +56,7 @@ impl Agents {
         records
     }
 
-    /// Returns an event's kind and value for the digest, or `None` if it is only for traces.
+    /// Returns an event's kind and value for the digest, or `None` if it is only for traces and logs.
     pub fn digest_words(event: &Event) -> Option<(u64, u64)> {
         Some(match *event {
             Event::Raft(raft::Event::Entered(role, term)) => (role as u64, term),
@@ -97,7 +97,9 @@ impl Agents {
             Event::LockLost(id, _) => (35, id.into()),
             Event::Queried(id) => (36, id.into()),
             Event::Resolved(_, sent, _) => (37, sent.0),
-            Event::Routed(..) | Event::KeepAliveFailed(_) => return None,
+            Event::Routed(..) | Event::KeepAliveFailed(..) | Event::Note(_) | Event::Refused(_) => {
+                return None;
+            }
         })
     }
 
@@ -110,8 +112,9 @@ impl Agents {
                 | RefusedVote(id)
                 | Changed(Change::AddVoter(id, _) | Change::AddNonvoter(id, _) | Change::Remove(id)),
             )
+            | Event::Note(raft::Note::Converged(raft::Server { id, .. }))
             | Event::WanMember(id, _) => Some(Self::slot_of(id)),
-            Event::Routed(to, _) | Event::KeepAliveFailed(to) => Some(hosts.resolve(to).0),
+            Event::Routed(to, _) | Event::KeepAliveFailed(to, _) => Some(hosts.resolve(to).0),
             _ => None,
         };
         Record::Event(event, server.map(|slot| hosts.host(slot).member()))

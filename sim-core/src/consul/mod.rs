@@ -308,7 +308,7 @@ impl Agents {
         self.apps.iter_mut().for_each(|apps| apps.converged(&self.runtime, &self.health.servers));
         self.observe(hosts);
         self.measures.reset();
-        self.events.retain(|(_, event)| matches!(event, Event::Lock(..)));
+        self.events.retain(|(_, event)| matches!(event, Event::Lock(..) | Event::Note(_)));
     }
 
     /// Starts the agent of a new process.

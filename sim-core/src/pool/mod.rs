@@ -610,6 +610,7 @@ impl Pool<'_> {
                     let (_, packet) = packet::decode(&words, &mut buffer);
                     emit!(self, from, watch::Event::Refused { to, packet: &packet });
                 }
+                LogEntry::LookupFailed(slot) => emit!(self, slot, watch::Event::LookupFailed),
                 LogEntry::Stream((from, to), step) => {
                     emit!(self, from, watch::Event::Stream { to, step });
                 }

@@ -141,6 +141,8 @@ pub enum LogEntry {
     Refused((Slot, AddressId), Vec<u64>),
     /// A TCP connection step, with the acting slot and its peer.
     Stream((Slot, Slot), StreamStep),
+    /// A failed DNS lookup on a slot.
+    LookupFailed(Slot),
 }
 
 impl Kernel {

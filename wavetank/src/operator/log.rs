@@ -22,7 +22,12 @@ use wavetank_sim_core::{
     watch::{self, AppStep, Detail, EventContext, SerfStep, Watch},
 };
 
-use super::{consul, memberlist::MemberlistLog, notifications::Notifications};
+use super::{
+    Message, Wording,
+    memberlist::MemberlistLog,
+    notifications::Notifications,
+    products::{Product, ProductLog},
+};
 
 /// The level of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,12 +93,11 @@ pub(super) struct Log<'p> {
     pub(super) plan: &'p Plan,
     pub(super) slot: Slot,
     level: Level,
-    /// Whether the node runs the `serf` agent, which logs additional lines.
-    is_agent: bool,
+    pub(super) product: ProductLog<'p>,
     /// Whether each slot's process is running.
     running: Vec<bool>,
     /// The name of the latest process on each slot.
-    names: BTreeMap<Slot, String>,
+    pub(super) names: BTreeMap<Slot, String>,
     /// The process's member ID. In a name conflict, this is another slot's ID.
     pub(super) me: MemberId,
     pub(super) memberlist: MemberlistLog<'p>,
@@ -106,7 +110,7 @@ pub(super) struct Log<'p> {
     has_leave_returned: bool,
     /// The ID of the last ack that could not be relayed.
     pub(super) last_failed_relay: Option<u32>,
-    pub(super) lines: Vec<Line>,
+    lines: Vec<Line>,
     /// The notifications of all Alertmanager peers.
     pub(super) notifications: Notifications,
 }
@@ -125,7 +129,7 @@ impl<'p> Log<'p> {
             plan,
             slot,
             level,
-            is_agent: scenario.preset.is_serf_agent(),
+            product: ProductLog::new(scenario, is_converged),
             running,
             names: BTreeMap::new(),
             me,
@@ -139,15 +143,34 @@ impl<'p> Log<'p> {
         }
     }
 
-    fn write(&mut self, now: Time, level: Level, text: String) {
+    /// Returns the lines in time order, for a run that has reached `end`.
+    pub(super) fn into_lines(mut self, end: Time) -> Vec<Line> {
+        self.log_failed_writes(end);
+        self.lines.sort_by_key(|line| line.time);
+        self.lines
+    }
+
+    pub(super) fn write(&mut self, now: Time, level: Level, text: String) {
         if level >= self.level {
             self.lines.push(Line { time: now, level, text });
         }
     }
 
+    /// Logs a message of the table, in its first wording that contains `part`.
+    pub(super) fn log(
+        &mut self,
+        now: Time,
+        message: Message,
+        part: &str,
+        fields: &[&dyn fmt::Display],
+    ) {
+        let Wording { level, component, .. } = message.wording();
+        self.write(now, level, format!("{component}: {}", message.worded(part, fields)));
+    }
+
     /// Logs an `agent:` line if the node runs the `serf` agent.
     pub(super) fn log_agent(&mut self, now: Time, level: Level, text: impl fmt::Display) {
-        if self.is_agent {
+        if self.product.kind == Product::Serf {
             self.write(now, level, format!("agent: {text}"));
         }
     }
@@ -167,7 +190,7 @@ impl<'p> Log<'p> {
     }
 
     /// Formats a member's address as `IP:PORT`.
-    fn member_address(&self, member: MemberId) -> String {
+    pub(super) fn member_address(&self, member: MemberId) -> String {
         self.memberlist.address_text(self.memberlist.address(member))
     }
 
@@ -195,8 +218,6 @@ impl<'p> Log<'p> {
         event: &serf::Event,
     ) -> Option<(Level, String)> {
         let name = |member| context.interner.name(member);
-        let name_and_address =
-            |member| format!("{}: {}", name(member), self.member_address(member));
         let old = |what: &str, name: &str, [ltime, clock]: [u64; 2]| {
             let text = format!("received old {what} {name} from time {ltime} (current: {clock})");
             (Level::Warn, text)
@@ -204,11 +225,13 @@ impl<'p> Log<'p> {
         Some(match *event {
             serf::Event::Member { kind, member, forced, .. } => {
                 let (name, ip) = (name(member), self.memberlist.address(member).ip());
-                let suffix = if forced { " (forced)" } else { "" };
                 let what = match kind {
-                    MemberEvent::Join => format!("EventMemberJoin: {name} {ip}"),
-                    MemberEvent::Leave => format!("EventMemberLeave{suffix}: {name} {ip}"),
-                    MemberEvent::Failed => format!("EventMemberFailed: {name} {ip}"),
+                    MemberEvent::Join => Message::Joined.text(&[&name, &ip]),
+                    MemberEvent::Leave if forced => {
+                        format!("EventMemberLeave (forced): {name} {ip}")
+                    }
+                    MemberEvent::Leave => Message::Left.text(&[&name, &ip]),
+                    MemberEvent::Failed => Message::Failed.text(&[&name, &ip]),
                     MemberEvent::Update => format!("EventMemberUpdate: {name}"),
                     MemberEvent::Reap if forced => format!("EventMemberReap (forced): {name} {ip}"),
                     MemberEvent::Reap => format!("EventMemberReap: {name}"),
@@ -248,8 +271,8 @@ impl<'p> Log<'p> {
             }
             serf::Event::Pruned { queue, depth, limit, .. } => {
                 let queue = queue.name();
-                let why = format!("queue depth ({depth}) exceeds limit ({limit})");
-                (Level::Warn, format!("{queue} {why}, dropping messages!"))
+                let why = Message::QueueOverflow.text(&[&depth]);
+                (Level::Warn, format!("{queue} {why} ({limit}), dropping messages!"))
             }
             serf::Event::Reconnecting { member } => {
                 let address = self.member_address(member);
@@ -259,11 +282,10 @@ impl<'p> Log<'p> {
                 (Level::Debug, "forgoing reconnect for random throttling".to_owned())
             }
             serf::Event::Rejoining { member } => {
-                let node = name_and_address(member);
-                (Level::Info, format!("Attempting re-join to previously known node: {node}"))
+                Message::Rejoining.line(&[&name(member), &self.member_address(member)])
             }
             serf::Event::Rejoined { with: Some(member) } => {
-                let node = name_and_address(member);
+                let node = format!("{}: {}", name(member), self.member_address(member));
                 (Level::Info, format!("Re-joined to previously known node: {node}"))
             }
             serf::Event::Rejoined { with: None } => {
@@ -282,10 +304,10 @@ impl<'p> Log<'p> {
             serf::Event::NameConflict { member, claimed } => {
                 let (known, other) =
                     (self.member_address(member), self.memberlist.address_text(claimed));
-                let name = name(member);
-                let text =
-                    format!("Name conflict for '{name}' both {known} and {other} are claiming");
-                (Level::Warn, text)
+                (
+                    Level::Warn,
+                    Message::Conflict.worded("Name conflict", &[&name(member), &known, &other]),
+                )
             }
             serf::Event::ConflictVote { responses, matching } => {
                 let (level, side, end) = if matching > responses / 2 {
@@ -356,12 +378,6 @@ impl<'p> Log<'p> {
                 };
                 (Level::Info, format!("Received event: {what}"))
             }
-            serf::Event::Joined { successes: 0 } => {
-                (Level::Warn, format!("error joining: {}", self.memberlist.take_join_error()))
-            }
-            serf::Event::Joined { successes } => {
-                (Level::Info, format!("joined: {successes} nodes"))
-            }
             _ => return None,
         })
     }
@@ -380,6 +396,7 @@ impl<'p> Log<'p> {
         match *event {
             serf::Event::KeyQuery { operation, error } => self.key_query(now, operation, error),
             serf::Event::LeaveTimedOut { wait } => self.leave_timed_out(now, wait),
+            serf::Event::Joined { successes } => self.log_join(now, successes),
             serf::Event::LeaveReturned { .. } => self.has_leave_returned = true,
             serf::Event::AckReceived { ltime, id, from, receipt }
             | serf::Event::ResponseReceived { ltime, id, from, receipt, .. } => {
@@ -402,6 +419,9 @@ impl<'p> Log<'p> {
                 if let Some((level, text)) = self.serf_line(context, payloads, event) {
                     self.log_serf(now, level, text);
                 }
+                if let serf::Event::Member { kind: MemberEvent::Join, member, .. } = *event {
+                    self.log_server(context, member);
+                }
                 if let Some((level, text)) = self.agent_line(now, payloads, event) {
                     self.log_agent(now, level, text);
                 }
@@ -421,6 +441,7 @@ impl<'p> Log<'p> {
         if self.is_running(self.slot) {
             self.me = name;
             self.memberlist.restart();
+            self.log_start(context);
         } else if std::mem::take(&mut self.has_leave_returned) {
             self.log_shutdown(context.now);
         }
@@ -460,6 +481,11 @@ impl Watch for Log<'_> {
 
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         let now = context.now;
+        self.product.is_converging &=
+            now == Time::ZERO && !matches!(event, watch::Event::Script { .. });
+        if context.slot == self.slot {
+            self.on_product_event(context, event);
+        }
         match event {
             watch::Event::App(AppStep::Event(event)) => {
                 let Self { names, plan, notifications, .. } = self;
@@ -469,13 +495,10 @@ impl Watch for Log<'_> {
             }
             watch::Event::Process { member, started } => self.on_process(context, member, started),
             watch::Event::Script { entry, slots, .. } => self.on_script(now, entry, slots),
+            watch::Event::Converged(slots) => self.log_converged(context, slots),
             // The remaining events matter only at this node.
             _ if context.slot != self.slot => {}
-            watch::Event::Program(record) => {
-                if let Some((level, text)) = consul::log_line(&self.plan.cluster, context, record) {
-                    self.write(now, level, text);
-                }
-            }
+            watch::Event::Program(record) => self.on_record(context, record),
             watch::Event::Serf(SerfStep::Event(event)) => self.on_serf(context, event),
             watch::Event::Swim(event) => {
                 if let Some((level, text)) =
@@ -506,7 +529,7 @@ impl Watch for Log<'_> {
             watch::Event::ProcessInfo { config, .. } => self.memberlist.config = config.clone(),
             watch::Event::LeaveCalled => {
                 (self.is_leave_incomplete, self.has_leave_returned) = (false, false);
-                self.log_agent(now, Level::Info, "requesting graceful leave from Serf");
+                self.log_leave(now);
             }
             _ => {}
         }
@@ -522,7 +545,10 @@ impl Watch for Logs<'_> {
     }
 
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
-        if matches!(event, watch::Event::Process { .. } | watch::Event::Script { .. }) {
+        if matches!(
+            event,
+            watch::Event::Process { .. } | watch::Event::Script { .. } | watch::Event::Converged(_)
+        ) {
             self.0.iter_mut().for_each(|log| log.event(context, event));
         } else {
             self.0[context.slot.index()].event(context, event);

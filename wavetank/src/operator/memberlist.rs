@@ -17,7 +17,7 @@ use wavetank_protocol::{
 use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{Slot, cluster::LONGEST_DATAGRAM, units::write_duration};
 
-use super::log::Level;
+use super::{Level, Message};
 
 /// An outbound TCP connection.
 #[derive(Debug)]
@@ -93,43 +93,42 @@ impl<'p> MemberlistLog<'p> {
         address.text(self.scenario.preset.port)
     }
 
-    /// Combines and clears the collected errors of a join that reached no node.
-    pub(super) fn take_join_error(&mut self) -> String {
+    /// Clears the collected errors of a join, and returns their combined text if there are any.
+    pub(super) fn take_join_error(&mut self) -> Option<String> {
         let errors = std::mem::take(&mut self.join_errors);
         let count = match errors.len() {
+            0 => return None,
             1 => "1 error".to_owned(),
             n => format!("{n} errors"),
         };
-        format!("{count} occurred:\n\t* {}", errors.join("\n\t* "))
+        Some(format!("{count} occurred:\n\t* {}", errors.join("\n\t* ")))
     }
 
-    /// Formats an error message, capitalizing it for v0.2.2.
+    /// Formats an error message, which only v0.2.2 capitalizes.
     pub(super) fn error_text(&self, text: impl fmt::Display) -> String {
         let text = text.to_string();
-        if self.config.compat == Compat::Head {
-            return text;
-        }
         let (first, rest) = text.split_at(1);
-        first.to_uppercase() + rest
+        let is_head = self.config.compat == Compat::Head;
+        (if is_head { first.to_lowercase() } else { first.to_uppercase() }) + rest
     }
 
     fn reject_error(&self, reason: RejectReason) -> String {
-        self.error_text(match reason {
-            RejectReason::Key | RejectReason::Label(_) => {
-                "no installed keys could decrypt the message"
-            }
-            RejectReason::Encrypted => "remote state is encrypted and encryption is not configured",
-            RejectReason::Plaintext => "encryption is configured but remote state is not encrypted",
-        })
+        let part = match reason {
+            RejectReason::Key | RejectReason::Label(_) => "installed keys",
+            RejectReason::Encrypted => "is not configured",
+            RejectReason::Plaintext => "is not encrypted",
+        };
+        // The dialer gets the same error without a source.
+        self.error_text(Message::Undecryptable.worded(part, &[&""]).trim_end_matches(" from="))
     }
 
-    /// Formats a message's source as `from=ADDRESS`.
+    /// Formats the address from which a message came.
     fn source_text(&self, source: Source) -> String {
         match source {
-            Source::Packet(address) => format!("from={}", self.address_text(address)),
+            Source::Packet(address) => self.address_text(address),
             Source::Stream(stream) => match self.accepted.get(&stream) {
-                Some(&(address, token)) => format!("from={}", ephemeral_address(address, token)),
-                None => "from=<unknown address>".to_owned(),
+                Some(&(address, token)) => ephemeral_address(address, token),
+                None => "<unknown address>".to_owned(),
             },
         }
     }
@@ -165,7 +164,8 @@ impl<'p> MemberlistLog<'p> {
     pub(super) fn accepted(&mut self, stream: u32, from: AddressId, token: u32) -> Option<String> {
         // A paused process reports the connection again when it resumes.
         let known = self.accepted.insert(stream, (from, token)) == Some((from, token));
-        (!known).then(|| format!("Stream connection {}", self.source_text(Source::Stream(stream))))
+        (!known)
+            .then(|| format!("Stream connection from={}", self.source_text(Source::Stream(stream))))
     }
 
     /// Returns the line for a packet or connection that the node cannot decode.
@@ -174,14 +174,15 @@ impl<'p> MemberlistLog<'p> {
         let what = if matches!(source, Source::Packet(_)) { "packet" } else { "stream" };
         match (why, source) {
             (RejectReason::Label(_), _) if self.config.skip_inbound_label_check => {
-                format!("unexpected double {what} label header: {from}")
+                format!("unexpected double {what} label header: from={from}")
             }
             (RejectReason::Label(id), _) => {
                 let label = self.scenario.labels.get(usize::from(id)).map_or("", String::as_str);
-                format!("discarding {what} with unacceptable label {label:?}: {from}")
+                let text = Message::WrongLabel.text(&[&format_args!("{label:?}"), &from]);
+                format!("discarding {what} {text}")
             }
             (_, Source::Stream(_)) => {
-                format!("failed to receive: {} {from}", self.reject_error(why))
+                format!("failed to receive: {} from={from}", self.reject_error(why))
             }
             // The node has no keys, or accepts packets that it cannot decrypt. It misreads the
             // first byte, the encryption version, as the message type.
@@ -193,16 +194,19 @@ impl<'p> MemberlistLog<'p> {
                 let kind = if version == 0 { "ping" } else { "indirect ping" };
                 format!(
                     "Failed to decode {kind} request: msgpack decode error [pos 1]: only encoded map or array \
-                     can be decoded into a struct {from}"
+                     can be decoded into a struct from={from}"
                 )
             }
             // The node misreads the first byte, the message type, as the encryption version.
             (RejectReason::Plaintext, _) if self.last_type > 1 => {
                 let why = self
                     .error_text(format_args!("unsupported encryption version {}", self.last_type));
-                format!("Decrypt packet failed: {why} {from}")
+                format!("Decrypt packet failed: {why} from={from}")
             }
-            _ => format!("Decrypt packet failed: {} {from}", self.reject_error(RejectReason::Key)),
+            _ => format!(
+                "Decrypt packet failed: {} from={from}",
+                self.reject_error(RejectReason::Key)
+            ),
         }
     }
 
@@ -279,65 +283,50 @@ impl<'p> MemberlistLog<'p> {
                 (Level::Debug, format!("Failed {udp}ping: {} (timeout reached)", name(target)))
             }
             Event::Probed { target, end: ProbeEnd::Failed, .. } => {
-                (Level::Info, format!("Suspect {} has failed, no acks received", name(target)))
+                Message::Suspect.line(&[&name(target)])
             }
             Event::Probed { target, end: ProbeEnd::Stream, .. } => {
-                let how = if is_head { "over TCP but UDP" } else { "but other" };
-                let what = "probes failed, network may be misconfigured";
-                (Level::Warn, format!("Was able to connect to {} {how} {what}", name(target)))
+                let part = if is_head { "over TCP" } else { "other probes" };
+                (Level::Warn, Message::UdpFailed.worded(part, &[&name(target)]))
             }
             Event::SuspicionExpired { member, confirmations, .. } => {
-                let text = format!(
-                    "Marking {} as failed, suspect timeout reached ({confirmations} peer confirmations)",
-                    name(member)
-                );
-                (Level::Info, text)
+                Message::Marked.line(&[&name(member), &confirmations])
             }
-            Event::Refuted { message, held, .. } => {
-                let text = match message.kind() {
-                    MessageKind::Suspect | MessageKind::Dead => {
-                        let kind =
-                            if message.kind() == MessageKind::Dead { "dead" } else { "suspect" };
-                        format!("Refuting a {kind} message (from: {})", name(message.from()))
-                    }
-                    MessageKind::Alive | MessageKind::User => {
-                        self.refuted_alive(interner, interner.state(message.state_id()), held)
-                    }
-                };
-                (Level::Warn, text)
-            }
+            Event::Refuted { message, held, .. } => match message.kind() {
+                MessageKind::Suspect => Message::Refuted.line(&[&"suspect", &name(message.from())]),
+                MessageKind::Dead => Message::Refuted.line(&[&"dead", &name(message.from())]),
+                MessageKind::Alive | MessageKind::User => {
+                    let claim = interner.state(message.state_id());
+                    (Level::Warn, self.refuted_alive(interner, claim, held))
+                }
+            },
             Event::MergeRefused { member, why } => {
                 let why = match why {
-                    Refusal::Datacenter => "part of wrong datacenter",
-                    Refusal::NodeId => "has conflicting node ID",
+                    Refusal::Datacenter => {
+                        format!("Member '{}' part of wrong datacenter", name(member))
+                    }
+                    Refusal::NodeId => Message::DuplicateId.text(&[&name(member)]),
                 };
-                let text = format!("Merge canceled: Member '{}' {why}", name(member));
+                let text = format!("Merge canceled: {why}");
                 self.join_errors.push(text.clone());
                 (Level::Err, format!("Failed push/pull merge: {text}"))
             }
             Event::Misaddressed { target, from } => {
                 let quote = if matches!(from, Source::Packet(_)) { "'" } else { "" };
                 let (target, from) = (name(target), self.source_text(from));
-                (Level::Warn, format!("Got ping for unexpected node {quote}{target}{quote} {from}"))
+                Message::Misaddressed.line(&[&format_args!("{quote}{target}{quote}"), &from])
             }
             Event::Conflict { member, claimed, held } => {
                 let held = interner.state(held);
                 let mine = self.address_text(address_in(interner, held.attributes)?);
-                let text = format!(
-                    "Conflicting address for {}. Mine: {mine} Theirs: {} Old state: {}",
-                    name(member),
-                    self.address_text(claimed),
-                    held.status as u8
-                );
-                (Level::Err, text)
+                let text =
+                    Message::Conflict.text(&[&name(member), &mine, &self.address_text(claimed)]);
+                (Level::Err, format!("{text} Old state: {}", held.status as u8))
             }
             Event::Reclaimed { held, to } => {
                 let held = interner.state(held);
                 let from = self.address_text(address_in(interner, held.attributes)?);
-                let (name, to) = (name(held.member), self.address_text(to));
-                let text =
-                    format!("Updating address for left or failed node {name} from {from} to {to}");
-                (Level::Info, text)
+                Message::Moved.line(&[&name(held.member), &from, &self.address_text(to)])
             }
             Event::HandoffDropped { message, from } => {
                 let kind = match message.kind() {
@@ -347,7 +336,10 @@ impl<'p> MemberlistLog<'p> {
                     MessageKind::User => MessageType::User,
                 };
                 let (kind, from) = (kind as u8, self.source_text(Source::Packet(from)));
-                (Level::Warn, format!("handler queue full, dropping message ({kind}) {from}"))
+                (
+                    Level::Warn,
+                    format!("{} ({kind}) from={from}", Message::HandlerQueueFull.text(&[])),
+                )
             }
             Event::Dialled { token, to, purpose } => {
                 let kind = std::mem::discriminant(&purpose);
@@ -382,9 +374,7 @@ impl<'p> MemberlistLog<'p> {
                 match dial.purpose {
                     // memberlist does not log dial failures for fallback pings.
                     DialPurpose::Ping(_) if !dial.is_connected => return None,
-                    DialPurpose::Ping(_) if !is_head => {
-                        (Level::Err, format!("Failed fallback ping: {error}"))
-                    }
+                    DialPurpose::Ping(_) if !is_head => Message::FallbackFailed.line(&[&error]),
                     DialPurpose::Ping(_) => {
                         let timeout = match why {
                             StreamError::TimedOut => {
@@ -392,14 +382,17 @@ impl<'p> MemberlistLog<'p> {
                             }
                             _ => String::new(),
                         };
-                        (Level::Err, format!("Failed fallback TCP ping: {timeout}{error}"))
+                        (
+                            Level::Err,
+                            Message::FallbackFailed.worded("fallback TCP", &[&(timeout + &error)]),
+                        )
                     }
                     DialPurpose::PushPull(member) => {
-                        (Level::Err, format!("Push/Pull with {} failed: {error}", name(member)))
+                        Message::SyncFailed.line(&[&name(member), &error])
                     }
                     DialPurpose::Join(by) => {
                         let to = if is_head { self.address_text(dial.to) } else { dial.to.ip() };
-                        let text = self.error_text(format_args!("failed to join {to}: {error}"));
+                        let text = self.error_text(Message::JoinFailed.text(&[&to, &error]));
                         if by == JoinInitiator::Application {
                             self.join_errors.push(text.clone());
                         }
@@ -440,11 +433,11 @@ impl<'p> MemberlistLog<'p> {
 }
 
 /// Returns the address in a member's attributes, if it has any.
-fn address_in(interner: &Interner, attributes: AttributesId) -> Option<AddressId> {
+pub(super) fn address_in(interner: &Interner, attributes: AttributesId) -> Option<AddressId> {
     (attributes != Interner::NO_ATTRIBUTES).then(|| interner.attributes(attributes).address)
 }
 
 /// Formats a connection's source address, with an ephemeral port.
-fn ephemeral_address(address: AddressId, token: u32) -> String {
+pub(super) fn ephemeral_address(address: AddressId, token: u32) -> String {
     format!("{}:{}", address.ip(), 32_768 + token % 28_232)
 }

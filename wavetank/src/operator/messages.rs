@@ -82,7 +82,7 @@ messages! {
     /// A join through one address failed.
     JoinFailed Debug "memberlist" ["Failed to join {address}: {error}"]
     /// The name of a seed did not resolve.
-    ResolveFailed Warn "memberlist" ["Failed to resolve {value}: {error}"]
+    ResolveFailed Warn "memberlist" ["Failed to resolve {value}: {error}", "IP Addr lookup for peer {value}: {error}"]
     /// A packet or connection has another key, or none.
     Undecryptable Err "memberlist" [
         "No installed keys could decrypt the message from={address}",
@@ -262,11 +262,15 @@ messages! {
     /// The writer has an empty Raft configuration.
     NoPeers Warn "raft" ["no known peers, aborting election", "EnableSingleNode disabled, and no known peers"]
     /// The writer has no vote.
-    NotVoter Warn "raft" ["not part of stable configuration, aborting election"]
+    NotVoter Warn "raft" [
+        "not part of stable configuration, aborting election",
+        "not part of a stable configuration or a non-voter",
+    ]
 
     /// Too few ring instances are healthy. `value` lists the others, if the ring has any.
     RingQuorumLost Warn "ring" [
         "live replicas required, could only find {_} - unhealthy instances: {value}",
+        "live replicas required across different availability zones, could only find {_} - unhealthy instances: {value}",
         "live replicas required",
         "too many unhealthy instances in the ring",
     ]
@@ -289,11 +293,23 @@ impl Message {
     /// assert_eq!(Message::Left.text(&[&"a", &"10.0.0.1"]), "EventMemberLeave: a 10.0.0.1");
     /// ```
     pub fn text(self, fields: &[&dyn std::fmt::Display]) -> String {
-        let mut parts = self.wording().templates[0].split(['{', '}']).step_by(2);
+        self.worded("", fields)
+    }
+
+    /// Returns the message in its first wording that contains `part`.
+    pub(super) fn worded(self, part: &str, fields: &[&dyn std::fmt::Display]) -> String {
+        let template = self.wording().templates.iter().find(|template| template.contains(part));
+        debug_assert_eq!(template.map(|t| t.matches('{').count()), Some(fields.len()), "{self:?}");
+        let mut parts = template.unwrap_or(&"").split(['{', '}']).step_by(2);
         let mut text = parts.next().unwrap_or_default().to_owned();
         for (field, literal) in fields.iter().zip(parts) {
             text.extend([field.to_string().as_str(), literal]);
         }
         text
+    }
+
+    /// Returns the message's level and its [text](Self::text).
+    pub(super) fn line(self, fields: &[&dyn std::fmt::Display]) -> (Level, String) {
+        (self.wording().level, self.text(fields))
     }
 }

@@ -11,6 +11,7 @@ mod log;
 mod memberlist;
 mod messages;
 mod notifications;
+mod products;
 mod tables;
 
 use std::fmt;
@@ -81,7 +82,7 @@ impl OperatorView {
         sim.finish();
         Self {
             notifications: log.notifications.lines(),
-            log: log.lines,
+            log: log.into_lines(Time(end)),
             is_running,
             members,
             info,
@@ -144,11 +145,16 @@ impl OperatorView {
 }
 
 /// Runs one seed to its end, and returns each node's name and its log lines at `level` and above.
+///
+/// Unlike an [`OperatorView`], each log is complete: after a converged start, it begins with the
+/// lines of a process that starts and finds all members at time 0.
 pub fn logs(scenario: &CheckedScenario, seed: u64, level: Level) -> Vec<(String, Vec<Line>)> {
     let cluster = &scenario.plan.cluster;
-    let logs = Logs(cluster.all_slots().map(|slot| Log::new(scenario, slot, level)).collect());
+    let mut logs = Logs(cluster.all_slots().map(|slot| Log::new(scenario, slot, level)).collect());
+    logs.0.iter_mut().for_each(|log| log.product.logs_convergence = true);
     let (_, Logs(logs)) = Simulation::run_watched(&scenario.plan, seed, logs);
-    logs.into_iter().map(|log| (cluster.name(log.slot), log.lines)).collect()
+    let end = Time(scenario.plan.duration);
+    logs.into_iter().map(|log| (cluster.name(log.slot), log.into_lines(end))).collect()
 }
 
 /// Returns the slot of the node named `name`.

@@ -51,7 +51,7 @@ pub(super) fn members(sim: &Simulation<'_>, slot: Slot, port: u16) -> Vec<String
 }
 
 /// The default gRPC port, at which ring instances receive writes.
-const GRPC_PORT: u16 = 9095;
+pub(super) const GRPC_PORT: u16 = 9095;
 
 /// Returns the lines of dskit's ring status page, or none if the node has no ring. As on that page,
 /// an instance's health depends on the node's own clock (`ring/ring_http.go`). A last line gives the

@@ -140,7 +140,10 @@ impl<'p> Converter<'p> {
                 changes(&mut self.round_trips, round_trips).then_some(LineKind::Reach)?
             }
             Event::Reachability { .. } => LineKind::Reach,
-            Event::Accepted { .. } | Event::JoinCalled(_) => return None,
+            Event::Accepted { .. }
+            | Event::JoinCalled(_)
+            | Event::LookupFailed
+            | Event::NoQuorum { .. } => return None,
         })
     }
 
@@ -204,7 +207,7 @@ impl<'p> Converter<'p> {
             Event::ScriptContinued { occurrence: (entry, nth), slots } => self.script(entry, nth, ScriptStep::Continues, slots)?,
             // All occurrences of an event have the same duration, so they end in start order.
             Event::ScriptEnded { entry } => self.script(entry, self.occurrences[entry][1] - 1, ScriptStep::Ends, &[])?,
-            Event::Accepted { .. } | Event::JoinCalled(_) => return None,
+            Event::Accepted { .. } | Event::JoinCalled(_) | Event::LookupFailed | Event::NoQuorum { .. } => return None,
         }})
     }
 
@@ -497,7 +500,7 @@ pub(crate) fn agent_body(
         E::Raft(Raft::Restored) => Restored {}
         E::Raft(Raft::Committed(index)) => Committed { index }
         E::Routed(_, is_probe) => RpcRoute { about: name(server?), role: if is_probe { Caller::Probe } else { Caller::Agent } }
-        E::KeepAliveFailed(_) => KeepAliveFailed { about: name(server?) }
+        E::KeepAliveFailed(..) => KeepAliveFailed { about: name(server?) }
         E::Bootstrapped => Bootstrapped {}
         E::BootstrapDisabled => BootstrapDisabled {}
         E::RemovingFailed(member) => RemovingServer { about: name(member) }
@@ -536,5 +539,5 @@ pub(crate) fn agent_body(
             service: service(id), instances: listing.len(), listed: Spaced(listing.iter().map(|member| name(*member).0).collect())
         }
         E::Resolved(id, sent, Err(error)) => DnsFailed { service: service(id), sent_ns: sent.0, error }
-    }}}})
+    } else { E::Note(_) | E::Refused(_) => return None }}}})
 }

@@ -1,5 +1,6 @@
 //! Tests of the library's public interface.
 
+mod agent_logs;
 mod applications;
 mod false_positives;
 mod memory_limit;

@@ -56,13 +56,18 @@ fn the_member_list_distinguishes_left_from_failed() {
 }
 
 #[test]
-fn the_logs_of_all_nodes_equal_their_views() {
-    for (text, nodes) in [(THREE, 3), (CONFLICT, 4)] {
+fn the_logs_of_all_nodes_equal_their_views_after_a_converged_start() {
+    for (text, startups) in [(THREE, &[0; 3][..]), (CONFLICT, &[4, 4, 4, 0])] {
         let all = logs(&Scenario::parse(text).unwrap().check().unwrap(), 1, Level::Debug);
-        assert_eq!(all.len(), nodes);
-        for (node, lines) in all {
-            assert!(!lines.is_empty(), "{node}");
-            assert_eq!(lines, view(text, &node, 60 * SECOND, Level::Debug).log, "{node}");
+        assert_eq!(all.len(), startups.len());
+        for ((node, lines), &startup) in all.into_iter().zip(startups) {
+            assert_eq!(lines[0].text, "agent: Serf agent starting");
+            assert!(lines[1].text.starts_with("serf: EventMemberJoin: n"), "{node}");
+            assert_eq!(
+                lines[startup..],
+                view(text, &node, 60 * SECOND, Level::Debug).log,
+                "{node}"
+            );
         }
     }
 }
@@ -596,7 +601,7 @@ fn only_serf_presets_log_agent_lines() {
             let view = view(&text, node, at * SECOND, Level::Debug);
             let of = |who: &str| view.log.iter().any(|l| l.text.starts_with(who));
             assert!(of("serf: ") && of("memberlist: "), "{view}");
-            assert_eq!(of("agent: "), agent, "{preset}: {view}");
+            assert_eq!(of("agent: Received event"), agent, "{preset}: {view}");
             assert_eq!(view.to_string().contains("$ serf "), agent && view.is_running, "{view}");
             assert!(!view.is_running || view.info.iter().any(|l| l == "\tfailed = 0"), "{view}");
         }

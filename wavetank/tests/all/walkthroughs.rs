@@ -28,7 +28,8 @@ fn two_consul_0_5_servers_need_peers_json_after_a_leave() {
         let [survivor, leaver] = &logs;
         assert_eq!(times(leaver, "no known peers")[0], 1);
         assert!(logs.iter().all(|log| times(log, "attempting bootstrap") == [10]));
-        assert!(matches!(times(leaver, "leader state: term=1")[..], [10 | 11]));
+        assert!(matches!(times(leaver, "[Candidate]\" term=1")[..], [10 | 11]));
+        assert!(matches!(times(leaver, "leader state")[..], [10 | 11, ..]));
         assert_eq!(times(leaver, "RemoveServer"), [30]);
         assert_eq!(times(survivor, "serf.wan: EventMemberJoin").len(), 2, "only its own joins");
         // The old event is replayed on the rejoin, although there is no leader.
@@ -49,7 +50,7 @@ fn consul_1_4_autopilot_promotes_on_ticks_and_keeps_three_voters() {
     let mut all = nodes.map(|node| log(&scenario, 1, node)).concat();
     all.sort_by_key(|line| line.0);
     let elected = times(&all, "leader state");
-    assert_eq!((elected.len(), times(&all, "leader state: term=2")[0]), (4, elected[0]));
+    assert_eq!((elected.len(), times(&all, "[Candidate]\" term=2")[0]), (4, elected[0]));
     assert!((24..=34).contains(&elected[0]));
     assert_eq!(times(&all, "AddNonvoter"), [61, 64]);
     let promoted = times(&all, "AddVoter");

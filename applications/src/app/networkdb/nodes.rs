@@ -133,7 +133,7 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
     ///
     /// Docker versions after 29.7 rejoin only the managers that are not alive in the node's view.
     /// Docker 28 and earlier rejoin all managers, but only if none of them is alive.
-    fn managers_to_join(&self) -> Vec<AddressId> {
+    fn managers_to_join(&mut self) -> Vec<AddressId> {
         let own = self.env.view.address(&self.env.world.interner, self.app.me);
         let mut managers = Vec::from_iter(own);
         self.env.out.resolve_peers(&mut managers);
@@ -186,7 +186,8 @@ impl<V: View, O: AppOutbox> AppNode<'_, V, O> {
 
     /// Rejoins the managers.
     pub(super) fn join_managers(&mut self) {
-        self.join_again(&self.managers_to_join(), JoinInitiator::Rejoin);
+        let managers = self.managers_to_join();
+        self.join_again(&managers, JoinInitiator::Rejoin);
     }
 
     /// Joins `addresses`, unless the node has left or a join by the same initiator is in progress.

@@ -29,13 +29,13 @@ use wavetank_protocol::{
 use crate::pool::{
     EffectKind, Pool, Presence,
     delegate::{ApplicationCall, Delegate},
-    outbox::{Kernel, NodeOutbox},
+    outbox::{Kernel, LogEntry, NodeOutbox},
 };
 use crate::{
     Slot,
     net::Leg,
     views::NodeView,
-    watch::{self, AppStep, emit},
+    watch::{self, AppStep, Detail, emit},
 };
 
 impl AppOutbox for NodeOutbox<'_> {
@@ -48,11 +48,13 @@ impl AppOutbox for NodeOutbox<'_> {
         self.kernel.delegates.changed_instances.push(key);
     }
 
-    fn resolve_peers(&self, out: &mut Vec<AddressId>) {
+    fn resolve_peers(&mut self, out: &mut Vec<AddressId>) {
+        self.kernel.log_lookup(self.slot);
         out.extend(self.kernel.peers(self.slot, |presence| presence != Presence::Absent));
     }
 
-    fn resolve_running(&self, out: &mut Vec<AddressId>) {
+    fn resolve_running(&mut self, out: &mut Vec<AddressId>) {
+        self.kernel.log_lookup(self.slot);
         out.extend(self.kernel.peers(self.slot, |presence| presence == Presence::Running));
     }
 
@@ -84,6 +86,15 @@ impl Kernel {
     /// Returns a slot's wall-clock time when its process clock reads `now`.
     pub fn wall_time(&self, slot: Slot, now: Time) -> Time {
         (self.wall_start + now.since_start()).saturating_add_signed(self.wall_clock_offset(slot))
+    }
+
+    /// Logs a slot's DNS lookup for the watcher if it fails.
+    fn log_lookup(&mut self, slot: Slot) {
+        if let Some(log) = &mut self.log
+            && self.failing_lookups.contains(&slot)
+        {
+            log.push(LogEntry::LookupFailed(slot));
+        }
     }
 
     /// Returns the DNS addresses for a slot's service: those of all other slots in the service
@@ -261,6 +272,11 @@ impl Pool<'_> {
                 self.kernel.record_effect(slot, EffectKind::App, a, b);
             }
             emit!(self, slot, watch::Event::App(AppStep::Event(&event)));
+            if let Event::QuorumLost { since, .. } = event
+                && self.watcher.wants(Detail::Packets)
+            {
+                self.report_replicas(slot, since);
+            }
             let cluster = cluster_ref!(self);
             self.kernel.metrics.on_app_event(slot, &event, &cluster);
             self.check_after_event(slot, &event);
@@ -270,6 +286,15 @@ impl Pool<'_> {
         if self.kernel.delegates.app.is_empty() {
             self.kernel.delegates.app = events;
         }
+    }
+
+    /// Tells the watcher why writes to the ring of the node on a slot fail.
+    fn report_replicas(&mut self, slot: Slot, since: Time) {
+        let (Some(app), Some(config)) = (self.app(slot), self.config(slot).app) else { return };
+        let (shared, now) = (&self.world.delegates.app, self.wall_clock(slot));
+        let live = app.live_replicas(shared, &config, now);
+        let unhealthy = app.unhealthy_replicas(shared, &config, now);
+        emit!(self, slot, watch::Event::NoQuorum { since, live, unhealthy: &unhealthy });
     }
 
     /// Frees the contents of messages that no queue, packet or TCP connection references. The scan

@@ -189,7 +189,7 @@ fn a_view_respects_its_end_time_and_log_level() {
     assert!(early.log.iter().all(|l| l.time.since_start() <= 20 * SECOND));
     assert!(early.members[2].contains("leaving"), "{early}");
     let first = early.log.first().expect("a line").to_string();
-    assert_eq!(first, "2000/01/01 00:00:00 [INFO] serf: EventMemberJoin: n3 10.0.0.3");
+    assert_eq!(first, "2000/01/01 00:00:00 [INFO] agent: Serf agent starting");
     let joining = "2000/01/01 00:00:05 [INFO] agent: joining: [10.0.0.1:7946] replay: false";
     assert!(early.log.iter().any(|l| l.to_string() == joining), "{early}");
     assert!(early.log.iter().any(|l| l.level == Level::Debug));

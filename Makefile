@@ -11,7 +11,7 @@ QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo build test check bless fmt lint clean documents site engine web-test screenshot fuzz \
 	fuzz-peers exactness recount verdicts summaries calibration tuning remedies raft slurm-demo fidelity real-memberlist real-serf \
-	real-alertmanager real-consul real-import interop bench scale dist alone
+	real-alertmanager real-consul real-import log-causes interop bench scale dist alone
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "%s%s:\n", n++ ? "\n" : "", substr($$0, 5) } \
@@ -142,6 +142,9 @@ real-serf: ## Compare with real Serf agents (5m)
 
 real-alertmanager: ## Compare with real Alertmanagers (10m)
 	$(CARGO) run --release --quiet -p wavetank-tests -- real-alertmanager
+
+log-causes: ## Check the causes in the logs of 500 simulated incidents (1m)
+	LOG_CASES=500 $(CARGO) test --release -p wavetank-logs --test all -- --nocapture simulated::
 
 real-consul: ## Compare with real Consul servers (3m)
 	$(CARGO) run --release --quiet -p wavetank-tests -- real-consul

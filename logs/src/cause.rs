@@ -86,7 +86,7 @@ causes! {
         "Replace `bootstrap` with the same `bootstrap_expect` on all servers."
     LeaderFailedInGossip "leader failed in gossip" "Gossip marked the leader NODE as failed, while Raft still worked."
         "Check the firewall rules for the gossip port."
-    BlockedRpc "blocked RPC port" "Connections to the RPC port of NODE failed, while gossip worked."
+    BlockedRpc "blocked RPC port" "RPC connections to or from NODE failed, while gossip worked."
         "Check the firewall rules and the bind address of the RPC port."
     NoServers "no known servers" "The agent's gossip pool had no live server."
         "Check the join addresses, and the servers in the member list."

@@ -238,7 +238,13 @@ impl Cluster {
                     | Conflict
             )
         };
-        self.members = self.events.iter().filter(is_member).map(|e| e.node.clone()).collect();
+        self.members = self
+            .events
+            .iter()
+            .filter(|e| !e.is_wan)
+            .filter(is_member)
+            .map(|e| e.node.clone())
+            .collect();
         for event in &mut self.events {
             let own = match event.message {
                 Follower | Elected => &event.address,
@@ -247,7 +253,11 @@ impl Cluster {
             };
             let writer = &mut self.writers[event.writer];
             if !self.members.contains(&writer.name) {
-                let is_long_form = |name: &&String| name.split('.').next() == Some(&writer.label);
+                // Nomad adds the region to a server's name.
+                let is_long_form = |name: &&String| {
+                    self.software == Software::Nomad
+                        && name.split('.').next() == Some(&writer.label)
+                };
                 let found = name_at(own, event.time).or_else(|| {
                     self.members.range(writer.label.clone()..).take(8).find(is_long_form)
                 });

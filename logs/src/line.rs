@@ -109,7 +109,9 @@ pub fn recognize(line: &str) -> Option<(Message, Fields<'_>, usize)> {
         fields.fill(&template.head, text)?;
         let mut missing = 0;
         for (key, parts) in &template.keys {
-            let value = value_of(text, key).and_then(|value| fields.fill(parts, value));
+            let value = value_of(text, key)
+                .or(value_of(line, key))
+                .and_then(|value| fields.fill(parts, value));
             missing += usize::from(value.is_none());
         }
         Some(((found.start(), missing, found.pattern()), template.message, fields))

@@ -9,7 +9,7 @@ use std::{
 use serde_json::{Value, json};
 use wavetank::{
     reports::{
-        document::{Cell, Table},
+        document::Table,
         terminal::{TextPage, Tone, style},
         units::{brief, plural},
     },

@@ -27,7 +27,7 @@ const DECISIVE: [(Message, &[Cause]); 3] = [
 ];
 
 /// The candidates for messages that no rule explains, the most telling message first.
-const REMAINING: [(Message, &[Cause]); 25] = [
+const REMAINING: [(Message, &[Cause]); 26] = [
     (SendFailed, &[Cause::OneWay, Cause::Partition]),
     (ResolveFailed, &[Cause::Discovery]),
     (JoinFailed, &[Cause::FailedJoin]),
@@ -41,6 +41,7 @@ const REMAINING: [(Message, &[Cause]); 25] = [
     (NewerTerm, &[Cause::HigherTerm, Cause::FrozenLeader, Cause::IsolatedLeader]),
     (VoteFailed, &[Cause::LostQuorum, Cause::Partition, Cause::NewAddresses]),
     (ReplicationFailed, &[Cause::Stopped, Cause::Frozen, Cause::BlockedRpc]),
+    (Started, &[Cause::Stopped]),
     (RpcFailed, &[Cause::BlockedRpc, Cause::Stopped]),
     (ElectionTimeout, &[Cause::LostQuorum, Cause::Partition]),
     (NoServers, &[Cause::NoServers]),
@@ -146,6 +147,7 @@ impl<'a> Incident<'a> {
             .or_else(|| raft::diagnose(&self))
             .or_else(|| self.identity())
             .or_else(|| probes::diagnose(&self).map(|found| raft::of_leader(&self, found)))
+            .or_else(|| raft::blocked_port(&self))
             .or_else(|| self.listed(&REMAINING))?;
         nodes.retain(|node| !node.is_empty());
         nodes.sort_unstable();

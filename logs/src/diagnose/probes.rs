@@ -36,6 +36,12 @@ pub(super) fn center<'a>(pairs: &[[&'a str; 2]]) -> Option<&'a str> {
 pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let pair = |event: &'a Event| [incident.author(event), &*event.node];
     let mut pairs: Vec<_> = incident.of(FAILED).map(pair).collect();
+    // A candidate that reaches no voter is the one that is isolated.
+    pairs.extend(
+        incident.of(&[VoteFailed]).map(pair).filter(|_| {
+            incident.cluster.writers.len() == 1 && incident.of(FAILED).next().is_some()
+        }),
+    );
     if pairs.is_empty() {
         pairs.extend(incident.of(&[Failed, Marked, FallbackFailed]).map(pair));
     }
@@ -112,7 +118,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let is_unresponsive = silent > 0 && 10 * silent >= 7 * suspected;
         let own_silent = Self::failures(&only(&self.own, FallbackFailed), Failure::Silent);
         match () {
-            () if is_unresponsive && udp + own_udp == 0 && own_silent >= 3.max(suspects / 2) => {
+            () if !is_dead && udp + own_udp == 0 && own_silent >= 3 && self.stalls_often() => {
                 self.found(&[Latency], &[FallbackFailed, Suspect, Refuted])
             }
             () if is_unresponsive && has_log && self.stalls_often() => {
@@ -126,6 +132,9 @@ impl<'a, 'b> Suspected<'a, 'b> {
             }
             () if is_unresponsive && udp == 0 => {
                 self.found(&[Frozen, Starved, Latency], &[FallbackFailed, Suspect, Failed])
+            }
+            () if !is_dead && udp == 0 && silent > 0 && !has_log => {
+                self.found(&[Latency, LossyPath, Starved], &[FallbackFailed, Suspect])
             }
             // Its own connections work, and none reaches it.
             () if udp == 0
@@ -188,9 +197,9 @@ impl<'a, 'b> Suspected<'a, 'b> {
             .iter()
             .filter(|e| e.message == Joined && e.node == self.node);
         let limit = 2 * SLOWEST_PROBE * self.incident.cluster.probe_interval();
-        joins
-            .next()
-            .is_some_and(|join| (0..limit).contains(&(self.incident.period()[0] - join.time)))
+        joins.next().is_some_and(|join| {
+            (-3 * SECOND..limit).contains(&(self.incident.period()[0] - join.time))
+        })
     }
 
     /// Only one protocol failed, so the node stayed alive.
@@ -201,6 +210,9 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let probes = observers.len() as f64 / cluster.members.len().saturating_sub(1).max(1) as f64;
         let syncs = only(&self.about, SyncFailed).len() + only(&self.own, SyncFailed).len();
         match own.len() + about.len() {
+            5.. if !only(&self.own, Refuted).is_empty() && about.is_empty() => {
+                self.found(&[UnreachableAddress, ClosedUdp, Loss], &[UdpFailed, Refuted])
+            }
             _ if is_constant(self.incident, &own, 1.0)
                 || is_constant(self.incident, &about, probes) =>
             {
@@ -216,7 +228,8 @@ impl<'a, 'b> Suspected<'a, 'b> {
     /// The node suspects several peers, and no other log mentions it.
     fn seen_from_inside(&self) -> Finding<'a> {
         let [suspects, udp] = [Suspect, UdpFailed].map(|message| only(&self.own, message));
-        let peers: BTreeSet<&str> = suspects.iter().map(|event| &*event.node).collect();
+        let votes = only(&self.own, VoteFailed);
+        let peers: BTreeSet<&str> = suspects.iter().chain(&votes).map(|e| &*e.node).collect();
         let refused = self.own.iter().filter(|event| event.failure == Failure::Refused);
         let refused: BTreeSet<&str> = refused.map(|event| &*event.node).collect();
         let silent = Self::failures(&self.own, Failure::Silent);
@@ -226,6 +239,9 @@ impl<'a, 'b> Suspected<'a, 'b> {
             }
             () if udp.len() >= 3.max(2 * suspects.len()) => {
                 self.found(&[OneWay, UnreachableAddress, Loss], &[UdpFailed, Refuted])
+            }
+            () if self.stalls_often() && udp.is_empty() => {
+                self.found(&[Starved, Latency, LossyPath], &[Refuted, Suspect])
             }
             () if 3 * (udp.len() + silent) >= suspects.len() => self
                 .found(&[Loss, LossyPath, Starved], &[Suspect, UdpFailed, FallbackFailed, Refuted]),

@@ -138,6 +138,9 @@ fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
         () if campaigners.is_empty() && has_no_peers => {
             (&[Cause::Bootstrap], vec![], &[NoPeers, NoLeader])
         }
+        () if campaigners.is_empty() && has(Started) && !has(NewLeader) && !has(Elected) => {
+            (&[Cause::Bootstrap, Cause::LostQuorum], vec![], &[Started, NoLeader])
+        }
         () if campaigners.is_empty() => return None,
         () if last_vote.is_some_and(|e| e.failure == Failure::Refused)
             || campaigners.len() > 1
@@ -227,4 +230,13 @@ fn failed_in_gossip<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     (super::probes::center(&pairs) == Some(leader)).then(|| {
         Finding(vec![Cause::LeaderFailedInGossip], vec![leader], &[NewLeader, Failed, NoLeader])
     })
+}
+
+/// Finds an agent that reaches several servers in gossip, but none on its RPC port.
+pub(super) fn blocked_port<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
+    let calls = incident.of(&[RpcFailed]).filter(|event| event.failure == Failure::Unreachable);
+    let pairs: Vec<_> = calls.map(|event| [incident.author(event), &*event.node]).collect();
+    let node =
+        super::probes::center(&pairs).filter(|_| pairs.iter().any(|pair| *pair != pairs[0]))?;
+    Some(Finding(vec![Cause::BlockedRpc], vec![node], &[RpcFailed]))
 }

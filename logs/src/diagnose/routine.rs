@@ -29,7 +29,16 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
         cluster.events.iter().filter(|e| messages.contains(&e.message)).map(|e| e.time).collect()
     };
     let (elected, campaigns) = (times(&[NewLeader, Elected]), times(&[ElectionTimeout]));
-    let (leaderless, serverless) = (times(&[NoLeader, ElectionTimeout]), times(&[NoServers]));
+    let start_of =
+        |event: &Event| previous(&cluster.writers[event.writer].starts, event.time + 2 * SECOND);
+    let is_starting =
+        |event: &Event| start_of(event).is_some_and(|start| event.time - start <= SETTLING);
+    let settled = |messages: &[_]| -> Vec<Millis> {
+        let all =
+            cluster.events.iter().filter(|e| messages.contains(&e.message) && !is_starting(e));
+        all.map(|event| event.time).collect()
+    };
+    let (leaderless, serverless) = (settled(&[NoLeader, ElectionTimeout]), settled(&[NoServers]));
     // At a high log level, only the loss of a leader shows that there was one.
     let shows_leader = |event: &&Event| match event.message {
         LeaderTimeout => elected.is_empty() && !event.node.is_empty(),
@@ -76,15 +85,13 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
     };
     let is_trouble = |event: &&Event| {
         let (writer, time) = (&cluster.writers[event.writer], event.time);
-        let start = previous(&writer.starts, time + 2 * SECOND);
-        let is_starting = start.is_some_and(|start| time - start <= SETTLING);
+        let (start, is_starting) = (start_of(event), is_starting(event));
         let is_excused = || is_planned(&event.node, time) || is_planned(&writer.name, time);
         match event.message {
-            Joined | Gone | Left | Moved | Rejoining | Started | Stopping | Release | Server => {
-                false
-            }
+            Joined | Gone | Left | Moved | Rejoining | Stopping | Release | Server => false,
             NewLeader | NewId | Bootstrapped | BootstrapDisabled | Follower | Elected => false,
             InitialConfiguration | NewConfiguration | OwnName | OwnAddress => false,
+            Started => start > writer.starts.first().copied() && !is_excused(),
             Undecryptable | WrongLabel | DuplicateId | SeveralBootstrap => true,
             _ if event.failure == Failure::Key => true,
             JoinFailed | ResolveFailed => {

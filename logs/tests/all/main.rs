@@ -1,3 +1,4 @@
 //! Tests of the diagnosis on real and simulated logs.
 
+mod real;
 mod simulated;

@@ -17,7 +17,7 @@ const INCIDENTS: [(Cause, &str); 14] = [
     (Stopped, "crash: X"),
     (Stopped, "restart: {nodes: X, delay: T}"),
     (Partition, "for: T, partition: X"),
-    (Partition, "for: T, partition: {nodes: {nodes: {group: c}, pick: 2}}"),
+    (Partition, "for: T, partition: {nodes: {group: c, pick: 2}}"),
     (OneWay, "for: T, partition: {nodes: X, direction: to}"),
     (OneWay, "for: T, partition: {nodes: X, direction: from}"),
     (ClosedUdp, "for: T, block: X"),

@@ -287,7 +287,7 @@ impl Agent {
             Ok(Response::Forward(Ok(done))) => self.end(cx, pending, Ok(done)),
             Ok(Response::Forward(Err(error))) => self.fail(cx, pending, error),
             Err(CallError::Timeout | CallError::Unreachable) => {
-                self.fail(cx, pending, Error::Timeout)
+                self.fail(cx, pending, Error::Timeout);
             }
             Err(CallError::Refused) => {
                 if let Waiting::Server(_, address) = pending.waiting {

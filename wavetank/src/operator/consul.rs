@@ -173,10 +173,10 @@ impl Log<'_> {
                 );
             }
             Note::Stranger(from) => {
-                self.log(now, Message::CandidateRemoved, "", &[&self.rpc_address(from)])
+                self.log(now, Message::CandidateRemoved, "", &[&self.rpc_address(from)]);
             }
             Note::NewerTerm(peer) => {
-                self.log(now, Message::NewerTerm, "", &[&self.server_text(peer)])
+                self.log(now, Message::NewerTerm, "", &[&self.server_text(peer)]);
             }
             Note::Failed(purpose, server, dialed, error) => {
                 let (message, part, peer) = match purpose {
@@ -202,19 +202,19 @@ impl Log<'_> {
             (Event::Note(note), _) => self.log_note(context, note, server),
             (&Event::Raft(raft::Event::Entered(role, term)), _) => self.log_role(now, role, term),
             (Event::Raft(raft::Event::LeaseExpired(_)), _) => {
-                self.log(now, Message::SteppedDown, "", &[])
+                self.log(now, Message::SteppedDown, "", &[]);
             }
             (Event::Raft(raft::Event::NoPeers), _) => self.log(now, Message::NoPeers, "", &[]),
             (Event::Bootstrapped, _) => self.log(now, Message::Bootstrapped, "", &[]),
             (&Event::NewLeader(leader), _) => {
-                self.log(now, Message::NewLeader, "", &[&name(leader)])
+                self.log(now, Message::NewLeader, "", &[&name(leader)]);
             }
             (&Event::ClientDown(client), _) => {
-                self.log(now, Message::HeartbeatMissed, "", &[&name(client)])
+                self.log(now, Message::HeartbeatMissed, "", &[&name(client)]);
             }
             (&Event::Refused(to), _) => self.log_dial(now, to, CallError::Refused),
             (&Event::KeepAliveFailed(to, false), _) => {
-                self.log_dial(now, to, CallError::Unreachable)
+                self.log_dial(now, to, CallError::Unreachable);
             }
             (&Event::WanMember(id, status), Some(member)) => {
                 let datacenter = self.plan.cluster.datacenter_name(Agents::slot_of(id));

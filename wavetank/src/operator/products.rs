@@ -240,7 +240,7 @@ impl Log<'_> {
             Event::Swim(&swim::Event::Joined { successes, by: JoinInitiator::Application })
                 if self.memberlist.config.serf.is_none() =>
             {
-                self.log_join(now, successes)
+                self.log_join(now, successes);
             }
             Event::Swim(&swim::Event::StateChanged { member, old, new, .. }) => {
                 let is_listed = |state| !interner.state(state).status.is_dead_or_left();

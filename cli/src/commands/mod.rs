@@ -9,6 +9,8 @@ pub mod formulas;
 pub mod fuzz;
 pub mod import;
 pub mod init;
+#[cfg(feature = "clusters")]
+mod logs;
 mod man;
 pub mod merge;
 pub mod metrics;
@@ -39,6 +41,8 @@ pub fn perform(mut command: Command, screen: &Screen) -> Result<Exit, Failure> {
                 scenarios.clear();
             }
         }
+        #[cfg(feature = "clusters")]
+        Command::Explain(args) if args.has_logs() => return explain::perform_on_logs(args, screen),
         Command::Explain(explain::Args { scenario, source, .. })
         | Command::Fuzz(fuzz::Args { scenario, source, .. })
         | Command::Play(play::Args { scenario, source, .. })

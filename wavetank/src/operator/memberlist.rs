@@ -215,7 +215,7 @@ impl<'p> MemberlistLog<'p> {
         let (own, to) = (self.address_text(self.address(me)), self.address_text(to));
         let why =
             if len > LONGEST_DATAGRAM { "message too long" } else { "network is unreachable" };
-        format!("write udp {own}->{to}: sendto: {why}")
+        format!("write udp {own}->{to}: {}", Message::SendFailed.text(&[&why]))
     }
 
     /// Returns the line for a packet that the host refused to send.

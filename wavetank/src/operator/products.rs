@@ -87,6 +87,9 @@ impl Log<'_> {
             }
         };
         self.log(now, Message::Started, part, &[]);
+        if matches!(self.product.kind, Product::Serf | Product::Consul) {
+            self.log(now, Message::OwnName, "", &[&interner.name(self.me)]);
+        }
         if let Some(servers) = &self.plan.cluster.servers {
             let key = format!("cluster.{}.version", servers.config.product.name());
             if let Some((_, version)) = scenario.settings().iter().find(|(path, _)| *path == key) {

@@ -57,12 +57,13 @@ fn the_member_list_distinguishes_left_from_failed() {
 
 #[test]
 fn the_logs_of_all_nodes_equal_their_views_after_a_converged_start() {
-    for (text, startups) in [(THREE, &[0; 3][..]), (CONFLICT, &[4, 4, 4, 0])] {
-        let all = logs(&Scenario::parse(text).unwrap().check().unwrap(), 1, Level::Debug);
+    for (text, startups) in [(THREE, &[0; 3][..]), (CONFLICT, &[5, 5, 5, 0])] {
+        let checked = Scenario::parse(text).expect("valid YAML").check().expect("a scenario");
+        let all = logs(&checked, 1, Level::Debug);
         assert_eq!(all.len(), startups.len());
         for ((node, lines), &startup) in all.into_iter().zip(startups) {
             assert_eq!(lines[0].text, "agent: Serf agent starting");
-            assert!(lines[1].text.starts_with("serf: EventMemberJoin: n"), "{node}");
+            assert!(lines[2].text.starts_with("serf: EventMemberJoin: n"), "{node}");
             assert_eq!(
                 lines[startup..],
                 view(text, &node, 60 * SECOND, Level::Debug).log,

@@ -87,6 +87,9 @@ impl Log<'_> {
             }
         };
         self.log(now, Message::Started, part, &[]);
+        if matches!(self.product.kind, Product::Serf | Product::Consul) {
+            self.log(now, Message::OwnName, "", &[&interner.name(self.me)]);
+        }
         if let Some(servers) = &self.plan.cluster.servers {
             let key = format!("cluster.{}.version", servers.config.product.name());
             if let Some((_, version)) = scenario.settings().iter().find(|(path, _)| *path == key) {
@@ -240,7 +243,7 @@ impl Log<'_> {
             Event::Swim(&swim::Event::Joined { successes, by: JoinInitiator::Application })
                 if self.memberlist.config.serf.is_none() =>
             {
-                self.log_join(now, successes)
+                self.log_join(now, successes);
             }
             Event::Swim(&swim::Event::StateChanged { member, old, new, .. }) => {
                 let is_listed = |state| !interner.state(state).status.is_dead_or_left();

@@ -137,7 +137,7 @@ pub fn compare(
     let plan = scenario.check()?.plan;
     // Servers and repeated events are not in the estimate. They cost about 10us per node-second.
     let extra = f64::from(plan.cluster.slots()) * DURATION * 10e-6;
-    let seeds = ((BUDGET / (estimate_time(&plan).as_secs_f64() + extra)) as u64).clamp(1, 20);
+    let seeds = ((BUDGET / (estimate_time(&plan).as_secs_f64() + extra)) as u64).clamp(1, 6);
     let report = scenario.set("seeds", seeds).run()?;
     let rate = |name: &str| report.metric(name).rate();
 

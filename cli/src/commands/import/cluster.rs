@@ -104,7 +104,7 @@ fn read_file(survey: &mut Survey, path: &Path) -> Result<Option<(String, String)
         return survey.read_archive(&name, input).map(|()| None).map_err(Unread::Damaged);
     }
     let text = read_text_from(input, MAX_INPUT_BYTES).map_err(unreadable)?;
-    if survey.read(&name, &text).map_err(Unread::Damaged)? {
+    if !product::holds_results(&text) && survey.read(&name, &text).map_err(Unread::Damaged)? {
         return Ok(None);
     }
     // Only exports may be this large.

@@ -79,7 +79,7 @@ fn a_failed_guess_points_at_a_line_and_shows_no_secret() {
         (text, "x.hcl:4:1", "datacenter = \"a\""),
         ("hello = 1", "x.hcl:1:1", "***** = 1"),
         ("\nmy_token = \"abc\"", "x.hcl:2:1", "my_token = "),
-        ("", "x.hcl", "the file is empty"),
+        ("", "x.hcl", "cannot detect the product from x.hcl"),
     ] {
         let problems = import(&[File { name: "x.hcl", text }], None, Pool::Lan).err();
         let told = problems.unwrap_or_default().to_string();

@@ -144,7 +144,7 @@ real-alertmanager: ## Compare with real Alertmanagers (10m)
 	$(CARGO) run --release --quiet -p wavetank-tests -- real-alertmanager
 
 log-causes: ## Check the causes in the logs of 500 simulated incidents (1m)
-	LOG_CASES=500 $(CARGO) test --release -p wavetank-logs --test all -- --nocapture simulated::
+	LOG_CASES=500 $(CARGO) test --release -p wavetank-logs --test logs -- --nocapture simulated::
 
 real-consul: ## Compare with real Consul servers (3m)
 	$(CARGO) run --release --quiet -p wavetank-tests -- real-consul

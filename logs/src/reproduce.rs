@@ -67,7 +67,7 @@ impl Cause {
     const fn fault(self) -> Option<Fault> {
         use Fault::{Once, Repeated};
         Some(match self {
-            Self::Frozen | Self::FrozenLeader => Repeated("for: TIME, pause: NODES"),
+            Self::Frozen | Self::FrozenLeader => Repeated("for: TIME, pause: {nodes: NODES}"),
             Self::Starved => Once("for: TIME, starve: {nodes: NODES, severity: 70%}"),
             Self::Stopped | Self::StoppedLeader | Self::LostQuorum => {
                 Repeated("restart: {nodes: NODES, delay: TIME}")
@@ -80,7 +80,7 @@ impl Cause {
             Self::ClosedTcp => {
                 Once("for: TIME, block: {nodes: NODES, protocol: tcp, direction: in}")
             }
-            Self::UnreachableAddress => Once("for: TIME, bad-address: NODES"),
+            Self::UnreachableAddress => Once("for: TIME, bad-address: {nodes: NODES}"),
             Self::LossyPath => Once("for: TIME, loss: {nodes: NODES, probability: 50%}"),
             Self::Latency => Once("for: TIME, delay: {nodes: NODES, latency: 600ms}"),
             Self::Loss => Once("for: TIME, loss: 25%"),

@@ -27,7 +27,7 @@ const DECISIVE: [(Message, &[Cause]); 3] = [
 ];
 
 /// The candidates for messages that no rule explains, the most telling message first.
-const REMAINING: [(Message, &[Cause]); 26] = [
+const REMAINING: [(Message, &[Cause]); 25] = [
     (SendFailed, &[Cause::OneWay, Cause::Partition]),
     (ResolveFailed, &[Cause::Discovery]),
     (JoinFailed, &[Cause::FailedJoin]),
@@ -41,7 +41,6 @@ const REMAINING: [(Message, &[Cause]); 26] = [
     (NewerTerm, &[Cause::HigherTerm, Cause::FrozenLeader, Cause::IsolatedLeader]),
     (VoteFailed, &[Cause::LostQuorum, Cause::Partition, Cause::NewAddresses]),
     (ReplicationFailed, &[Cause::Stopped, Cause::Frozen, Cause::BlockedRpc]),
-    (Started, &[Cause::Stopped]),
     (RpcFailed, &[Cause::BlockedRpc, Cause::Stopped]),
     (ElectionTimeout, &[Cause::LostQuorum, Cause::Partition]),
     (NoServers, &[Cause::NoServers]),
@@ -146,7 +145,9 @@ impl<'a> Incident<'a> {
             .or_else(|| self.mismatch())
             .or_else(|| raft::diagnose(&self))
             .or_else(|| self.identity())
-            .or_else(|| probes::diagnose(&self).map(|found| raft::of_leader(&self, found)))
+            .or_else(|| {
+                Some(raft::of_leader(&self, probes::diagnose(&self).or_else(|| self.restarts())?))
+            })
             .or_else(|| raft::blocked_port(&self))
             .or_else(|| self.listed(&REMAINING))?;
         nodes.retain(|node| !node.is_empty());
@@ -194,6 +195,13 @@ impl<'a> Incident<'a> {
         let pairs = events.iter().filter(|e| !e.node.is_empty()).map(|e| [self.author(e), &e.node]);
         let node = joiner.or_else(|| probes::center(&pairs.collect::<Vec<_>>()));
         Some(Finding(vec![cause], Vec::from_iter(node), messages))
+    }
+
+    /// Finds processes that started again without a shutdown.
+    fn restarts(&self) -> Option<Finding<'a>> {
+        let nodes: Vec<&str> = self.of(&[Started]).map(|event| &*event.node).collect();
+        (!nodes.is_empty())
+            .then(|| Finding(vec![Cause::Stopped], nodes, &[ReplicationFailed, Started]))
     }
 
     /// Finds a name or an address that two processes had.

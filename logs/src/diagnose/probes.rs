@@ -57,9 +57,10 @@ pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
 
 /// Returns whether UDP failed for nearly every probe, given how many probes there are per interval.
 fn is_constant(incident: &Incident<'_>, events: &[&Event], probes: f64) -> bool {
-    let [first, .., last] = events else { return false };
-    let intervals = (last.time - first.time) as f64 / incident.cluster.probe_interval() as f64;
-    events.len() >= 5 && events.len() as f64 >= 0.6 * probes * intervals
+    let mut gaps: Vec<Millis> = events.windows(2).map(|pair| pair[1].time - pair[0].time).collect();
+    gaps.sort_unstable();
+    let expected = incident.cluster.probe_interval() as f64 / probes;
+    gaps.len() >= 4 && gaps[gaps.len() / 2] as f64 <= 1.6 * expected
 }
 
 /// The evidence about the one node that the failed probes have in common.
@@ -121,7 +122,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
             () if !is_dead && udp + own_udp == 0 && own_silent >= 3 && self.stalls_often() => {
                 self.found(&[Latency], &[FallbackFailed, Suspect, Refuted])
             }
-            () if is_unresponsive && has_log && self.stalls_often() => {
+            () if is_unresponsive && has_log && (self.stalls_often() || self.relapses()) => {
                 self.found(&[Starved], &[FallbackFailed, UdpFailed, Suspect, Refuted])
             }
             () if is_unresponsive
@@ -167,6 +168,19 @@ impl<'a, 'b> Suspected<'a, 'b> {
             refuted.windows(2).map(|pair| pair[1].time - pair[0].time).filter(|gap| *gap > SECOND);
         let short = gaps.clone().filter(|gap| *gap <= self.slowest()).count();
         short >= 3 && 2 * short >= gaps.count()
+    }
+
+    /// Returns whether the node is usually suspected again right after it has refuted a suspicion.
+    fn relapses(&self) -> bool {
+        let (mut refuted, suspected) = (only(&self.own, Refuted), only(&self.about, Suspect));
+        refuted.dedup_by(|later, first| later.time - first.time <= SECOND);
+        let soon = |refuted: &&&Event| {
+            let next =
+                suspected.get(suspected.partition_point(|e| e.time <= refuted.time + SECOND));
+            next.is_some_and(|next| next.time - refuted.time <= self.slowest() / 2)
+        };
+        let relapses = refuted.iter().filter(soon).count();
+        relapses >= 2 && 2 * relapses >= refuted.len()
     }
 
     /// Returns whether the node's process started again after the first sign of trouble.
@@ -245,7 +259,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
             }
             () if 3 * (udp.len() + silent) >= suspects.len() => self
                 .found(&[Loss, LossyPath, Starved], &[Suspect, UdpFailed, FallbackFailed, Refuted]),
-            () if self.hears_during_outage() => self.found(&[OneWay], &[Suspect, Refuted, Failed]),
+            () if self.hears_during_outage() => self.found(&[OneWay, Latency], &[Suspect, Refuted]),
             // It is silent to all peers if it is the one that is isolated.
             () if peers.len() + 1 >= self.incident.cluster.members.len().min(6) => {
                 self.found(&[Partition, OneWay], DOWN)
@@ -257,7 +271,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
     /// The other nodes suspect the node, and its own log is missing.
     fn seen_from_outside(&self) -> Finding<'a> {
         if !only(&self.about, Refuted).is_empty() {
-            self.found(&[OneWay, Partition], &[Suspect, Refuted, Failed])
+            self.found(&[OneWay, Partition, Latency], &[Suspect, Refuted, Failed])
         } else if only(&self.about, Suspect).is_empty() {
             self.found(&[Stopped, Frozen, Partition], &[Marked, Failed])
         } else if self.fails_since_join() && self.has_returned() {
@@ -284,6 +298,13 @@ impl<'a, 'b> Suspected<'a, 'b> {
             }
             () if suspects.is_empty() => {
                 self.found(&[Frozen, OneWay, LossyPath], &[Suspect, Refuted])
+            }
+            // Gossip passes in both directions, but too late for a probe.
+            () if self.hears_during_outage()
+                && self.is_heard_during_outage()
+                && only(&self.about, Failed).is_empty() =>
+            {
+                self.found(&[Latency], &[Suspect, Refuted])
             }
             () if self.hears_during_outage() || self.is_heard_during_outage() => {
                 self.found(&[OneWay], &[Suspect, Refuted, Failed])

@@ -34,7 +34,10 @@ const OF_SERVERS: [(Cause, &str); 6] = [
     (IsolatedLeader, "for: T, partition: leader"),
     (LostQuorum, "crash: {nodes: {nodes: servers, pick: 2}}"),
     (LeaderFailedInGossip, "for: 60s, block: {nodes: leader, port: gossip}"),
-    (WipedData, "restart: {nodes: {nodes: servers, pick: 2}, delay: 1s, data: wiped}"),
+    (
+        WipedData,
+        "restart: {nodes: {nodes: servers, pick: 2}, delay: 1s, data: wiped, address: new}",
+    ),
 ];
 
 /// Returns a number below `limit` that depends only on its arguments.

@@ -16,10 +16,12 @@ const LONGEST: Millis = 900;
 const MAX_OUTAGES: usize = 10;
 /// The largest simulated cluster. Its logs are kept in memory.
 const MAX_NODES: usize = 300;
+/// A release of both Consul and Nomad in which a returning server can depose the leader.
+const WITHOUT_PRE_VOTE: &str = "1.7.0";
 /// The number of runs whose logs are counted.
 const RUNS: u32 = 3;
 /// The messages that are compared, with their labels.
-const KEY_MESSAGES: [(Message, &str); 12] = [
+const KEY_MESSAGES: [(Message, &str); 14] = [
     (Suspect, "Suspect has failed"),
     (Failed, "EventMemberFailed"),
     (Refuted, "Refuting a message"),
@@ -32,6 +34,8 @@ const KEY_MESSAGES: [(Message, &str); 12] = [
     (LeaderTimeout, "Heartbeat timeout reached"),
     (ElectionTimeout, "Election timeout reached"),
     (NewerTerm, "Peer has newer term"),
+    (NoPeers, "No known peers"),
+    (NotVoter, "Not part of the configuration"),
 ];
 
 /// A scenario for an incident.
@@ -98,14 +102,16 @@ impl Cause {
         })
     }
 
-    const fn is_of_leader(self) -> bool {
-        matches!(
-            self,
+    /// Returns the selector of the faulty node, if its Raft role matters.
+    const fn role(self) -> Option<&'static str> {
+        match self {
             Self::StoppedLeader
-                | Self::FrozenLeader
-                | Self::IsolatedLeader
-                | Self::LeaderFailedInGossip
-        )
+            | Self::FrozenLeader
+            | Self::IsolatedLeader
+            | Self::LeaderFailedInGossip => Some("leader"),
+            Self::HigherTerm => Some("{nodes: followers, pick: 1}"),
+            _ => None,
+        }
     }
 }
 
@@ -119,9 +125,10 @@ impl Incident<'_> {
     pub fn reproduce(&self) -> Result<Option<Reproduction>, Error> {
         let Some(scenario) = self.scenario() else { return Ok(None) };
         let checked = Scenario::raw("the scenario for the logs", &scenario).check()?;
-        let is_faulty = |name: &str| self.nodes.contains(&name) && !self.causes[0].is_of_leader();
+        let is_faulty = |name: &str| self.nodes.contains(&name) && self.causes[0].role().is_none();
         let faulty = self.cluster.writers.iter().filter(|writer| is_faulty(&writer.name)).count();
         let observed_logs = [self.cluster.writers.len() - faulty, faulty];
+        let [from, until] = self.period();
         let count = |&(message, label)| Count {
             label,
             observed: self.of(&[message]).count(),
@@ -137,7 +144,11 @@ impl Incident<'_> {
                 reader.read(&name, text.as_bytes()).expect("a slice is readable");
             }
             let cluster = reader.finish();
-            for event in cluster.incidents().iter().flat_map(|incident| &incident.trouble) {
+            let incidents = cluster.incidents();
+            // The real logs may end while the incident goes on.
+            let events = incidents.iter().flat_map(|incident| &incident.trouble);
+            let limit = events.clone().map(|event| event.time).min().unwrap_or(0) + until - from;
+            for event in events.filter(|event| event.time <= limit + 2 * SECOND) {
                 let role = usize::from(cluster.writers[event.writer].file.starts_with("faulty"));
                 if let Some(index) = KEY_MESSAGES.iter().position(|key| key.0 == event.message) {
                     counts[index].simulated +=
@@ -199,7 +210,7 @@ impl Incident<'_> {
         let is_server = |node: &&&str| {
             has_servers && (software == Software::Nomad || cluster.servers.contains(**node))
         };
-        let nodes = if cause.is_of_leader() { &[][..] } else { &self.nodes };
+        let nodes = if cause.role().is_some() { &[][..] } else { &self.nodes };
         let faulty_servers = nodes.iter().filter(is_server).count();
         let servers = match software {
             Software::Nomad => cluster.members.len().clamp(3, 9),
@@ -227,7 +238,7 @@ impl Incident<'_> {
                 .join(", ")
         };
         let selector = match names("faulty").as_str() {
-            _ if cause.is_of_leader() => "leader".to_owned(),
+            _ if cause.role().is_some() => cause.role()?.to_owned(),
             "" if cause == Cause::ClosedUdp => "all".to_owned(),
             "" => format!("{{pick: {}}}", if cause == Cause::LostQuorum { return None } else { 1 }),
             names => format!("{{group: [{names}]}}"),
@@ -251,12 +262,16 @@ impl Incident<'_> {
         out += if cause == Cause::WrongKey { "  encryption: v1\n" } else { "" };
         if has_servers {
             let _ = writeln!(out, "  {product}:\n    servers: [{}]", names("server"));
-            let release =
-                cluster.release.iter().filter(|text| Release::parse(text, software).is_some());
+            let assumed = (cause == Cause::HigherTerm).then_some(WITHOUT_PRE_VOTE);
+            let release = cluster.release.as_deref().or(assumed);
+            let release = release.filter(|text| Release::parse(text, software).is_some());
             out.extend(release.map(|release| format!("    version: \"{release}\"\n")));
         }
         out += "timeline:\n";
         for (start, time) in outages.into_iter().filter(|outage| outage.0 <= length) {
+            let has_moved = self.of(&[Conflict]).next().is_some();
+            let template =
+                template.replace("wiped", if has_moved { "wiped, address: new" } else { "wiped" });
             let event = match time {
                 Some(time) => template.replace("TIME", &format!("{time}s")),
                 None if template.starts_with("restart") => "crash: {nodes: NODES}".to_owned(),

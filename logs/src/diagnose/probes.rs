@@ -1,6 +1,9 @@
 //! Finds out why probes failed, from who suspected whom and how their TCP connections ended.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use wavetank::operator::Message::{self, *};
 
@@ -13,8 +16,9 @@ use crate::{
 
 /// The fraction of the failed probes that one node must be part of to be their cause.
 const MOST: f64 = 0.85;
-/// The number of probe intervals that a node with poor local health takes for one probe, plus one.
-const SLOWEST_PROBE: Millis = 9;
+/// The number of probe intervals that a node with poor local health takes for one probe: eight, one
+/// until its next tick, and one for timestamps without a fraction.
+const SLOWEST_PROBE: Millis = 10;
 /// The messages about a node that its writer could not reach.
 const FAILED: &[Message] = &[Suspect, UdpFailed, SyncFailed];
 const DOWN: &[Message] = &[Suspect, ReplicationFailed, SyncFailed, VoteFailed, Failed];
@@ -108,7 +112,10 @@ impl<'a, 'b> Suspected<'a, 'b> {
         } else if let [first, _, _, ..] = only(&self.own, SendFailed)[..] {
             let cause = if first.value.contains("not permitted") { OneWay } else { Partition };
             return self.found(&[cause], &[SendFailed, Suspect, Refuted, Failed]);
-        } else if 10 * (suspected + suspects) <= udp + own_udp && !is_dead && silent == 0 {
+        } else if udp >= 5 && is_constant(self.incident, &only(&self.own, UdpFailed), 1.0) {
+            // One lost TCP packet is then enough for a suspicion, which it cannot refute over UDP.
+            return self.found(&[ClosedUdp], &[UdpFailed, Suspect]);
+        } else if 10 * (suspected + suspects).max(silent) <= udp + own_udp && !is_dead {
             return self.without_suspicions();
         } else if self.about.is_empty() {
             return self.seen_from_inside();
@@ -300,20 +307,13 @@ impl<'a, 'b> Suspected<'a, 'b> {
                 self.found(&[Frozen, OneWay, LossyPath], &[Suspect, Refuted])
             }
             // Gossip passes in both directions, but too late for a probe.
-            () if self.hears_during_outage()
-                && self.is_heard_during_outage()
-                && only(&self.about, Failed).is_empty() =>
-            {
+            () if self.hears_during_outage() && self.is_heard_during_outage() => {
                 self.found(&[Latency], &[Suspect, Refuted])
             }
             () if self.hears_during_outage() || self.is_heard_during_outage() => {
                 self.found(&[OneWay], &[Suspect, Refuted, Failed])
             }
-            () if is_checkable
-                && self.outages().iter().any(|[from, to]| to - from >= self.slowest()) =>
-            {
-                self.found(&[Partition], DOWN)
-            }
+            () if is_checkable && !self.outages().is_empty() => self.found(&[Partition], DOWN),
             () => self.found(&[Partition, OneWay], DOWN),
         }
     }
@@ -327,20 +327,20 @@ impl<'a, 'b> Suspected<'a, 'b> {
         SLOWEST_PROBE * self.incident.cluster.probe_interval()
     }
 
-    /// Returns the periods in which all of the node's own probes failed.
-    fn outages(&self) -> Vec<[Millis; 2]> {
+    /// Returns the periods in which the network certainly failed the node. A probe starts after the
+    /// previous one has failed, so the network may have recovered only during the last of a series.
+    fn outages(&self) -> Vec<Range<Millis>> {
         let suspects = only(&self.own, Suspect);
-        let runs = suspects.chunk_by(|a, b| b.time - a.time <= self.slowest());
-        runs.map(|run| [run[0].time, run[run.len() - 1].time]).collect()
+        let series = suspects.chunk_by(|a, b| b.time - a.time <= self.slowest());
+        let period = |all: &[&Event]| match all {
+            [first, .., certain, _] => Some(first.time - SECOND..certain.time - SECOND),
+            _ => None,
+        };
+        series.filter_map(period).collect()
     }
 
-    /// Returns whether any event is so early in an outage that the network cannot have recovered.
     fn is_during_outage(&self, events: &[&Event]) -> bool {
-        let early = |[from, to]: &[Millis; 2]| from - SECOND..to - self.slowest();
-        self.outages()
-            .iter()
-            .map(early)
-            .any(|period| events.iter().any(|e| period.contains(&e.time)))
+        self.outages().iter().any(|period| events.iter().any(|event| period.contains(&event.time)))
     }
 
     /// Returns whether the node received suspicions of itself while its probes failed.

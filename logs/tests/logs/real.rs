@@ -120,17 +120,20 @@ fn one_journal_with_all_machines_gives_the_same_cause() {
 }
 
 #[test]
-fn the_logs_of_each_reproduction_have_the_most_common_real_message() {
+fn each_reproduction_logs_the_most_common_message_about_as_often() {
+    let mut misses = Vec::new();
     for (set, ..) in SETS {
         let cluster = read(&logs(set));
         let Some(incident) = cluster.incidents().into_iter().next() else { continue };
         let reproduction = incident.reproduce().unwrap_or_else(|error| panic!("{set}: {error}"));
         let counts = reproduction.map(|all| all.counts).unwrap_or_default();
-        if let Some(count) = counts.iter().max_by_key(|count| count.observed) {
-            println!("{set}: {count:?}");
-            assert!(count.simulated > 0.0, "{set}: {counts:?}");
+        let frequent = counts.iter().filter(|count| count.observed >= 5);
+        if let Some(count) = frequent.max_by_key(|count| count.observed) {
+            let ratio = count.simulated / count.observed as f64;
+            misses.extend((!(0.33..3.0).contains(&ratio)).then(|| format!("{set}: {count:?}")));
         }
     }
+    assert!(misses.is_empty(), "{misses:#?}");
 }
 
 proptest! {

@@ -2,7 +2,7 @@
 //!
 //! A condition replaces the timeline of a scenario, and keeps its cluster, network, services and
 //! locks. The conditions are the tables in this file. Their `<...>` placeholders scale them to the
-//! cluster, as [`Scale::value`] defines.
+//! cluster, as `Scale::value` defines.
 
 use wavetank_applications::{Config, app::Kind};
 use wavetank_protocol::{

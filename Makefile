@@ -10,7 +10,7 @@ GOLDEN_TESTS = bad:: schema:: reference:: the_documentation_lists_all
 QUICK_TESTS = $(GOLDEN_TESTS) good:: architecture:: transitions::
 
 .PHONY: help demo build test check bless fmt lint clean documents site engine web-test screenshot fuzz \
-	fuzz-peers exactness recount verdicts summaries calibration tuning remedies raft slurm-demo fidelity real-memberlist real-serf \
+	fuzz-peers exactness recount verdicts causes summaries calibration tuning raft slurm-demo fidelity real-memberlist real-serf \
 	real-alertmanager real-consul real-import interop bench scale dist alone
 
 help:
@@ -109,6 +109,9 @@ verdicts: ## Check the verdicts of 5,000 random scenarios (5m)
 	$(CARGO) run --profile vopr --quiet -p wavetank-tests -- verdicts --seed $(or $(SEED),1) \
 		$(if $(CASE),--case $(CASE))
 
+causes: ## Check that `explain` blames no harmless fault in 300 random scenarios (10m)
+	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all a_harmless_fault_is_not -- --ignored --nocapture
+
 summaries: ## Check the summaries of 200 random scenarios (1m)
 	SUMMARY_CASES=200 $(CARGO) test --quiet -p wavetank-tests --test all summary::
 
@@ -117,9 +120,6 @@ calibration: ## Check confidence intervals against large samples (3m)
 
 tuning: ## Check the advice of `tune` under random faults (13m)
 	$(CARGO) run --quiet --release -p wavetank-tests -- tuning
-
-remedies: ## Check the remedies of `explain` on 100 fresh seeds (2m)
-	$(CARGO) test --profile vopr --quiet -p wavetank-tests --test all the_first_suggestion -- --ignored --nocapture
 
 raft: ## Check Raft's safety and liveness in 10,000 random scenarios (4m)
 	RAFT_CASES=10000 $(CARGO) test --profile vopr --quiet -p wavetank-tests --test all raft_is_safe

@@ -427,6 +427,8 @@ pub struct RealSuspicion {
 /// The outcome of one run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
+    /// The slots that the timeline events selected.
+    pub picks: crate::plan::Picks,
     /// Seed of the run.
     pub seed: u64,
     /// The run's digest, in hexadecimal.

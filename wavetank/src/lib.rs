@@ -48,7 +48,7 @@
 //! | Search for better settings | `tune::tune` |
 //! | Import a product's configuration | [`config_files::import`], [`Scenario::with_config`] |
 //! | View one agent's log and member list | [`operator::OperatorView`] |
-//! | Find the cause of a problem | [`explain::problems`], [`explain::explain`] |
+//! | Find the cause of a problem | [`explain::problems`], [`explain::Experiments`] |
 //! | Observe, trace or replay a run | [`Scenario::watch`], [`trace::run`], [`Scenario::replay`] |
 //! | Test properties under random faults | `strategies`, `fuzz` (require the `proptest` feature) |
 //!

@@ -20,7 +20,7 @@ export default async function problems(open) {
   fs.writeFileSync(path.join(folder, "paused.yaml"), SCENARIO);
   wavetank("play", "paused.yaml", "--no-open", "--out", "paused.html");
   const address = pathToFileURL(path.join(folder, "paused.html")).href;
-  const explain = (...words) => JSON.parse(wavetank("explain", "paused.yaml", "--format", "json", "--remedy-seeds", "0", ...words));
+  const explain = (...words) => JSON.parse(wavetank("explain", "paused.yaml", "--format", "json", "--budget", "0s", ...words));
   const plain = (text) => text.replaceAll("`", "");
   const { explanation } = explain(), listed = explain("--list").problems;
 

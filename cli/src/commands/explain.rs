@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 
 use clap::ValueEnum;
 use wavetank::{
-    Scenario,
-    explain::{self, Breakdown, Problem},
+    Options, Scenario,
+    explain::{self, Breakdown, Experiments, Problem},
     protocol::Nanos,
     reports::{
         explanation,
@@ -30,9 +30,10 @@ use crate::{
 /// Find the cause of a problem, and test what would help
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
-Replays the run with the worst problem and prints its cause, the chain of
-events, and up to three changes that were tested on fresh seeds. With --seeds,
-prints how often each cause occurs instead. See docs/how-to/explain.md for all causes.
+Replays the run with the worst problem and prints its cause and the chain of
+events. Experiments on fresh seeds then find its triggers and test remedies.
+With --seeds, prints how often each cause occurs instead. See
+docs/how-to/explain.md for all causes.
 
 Examples:
   wavetank explain false-alarms --seed 3
@@ -60,8 +61,12 @@ pub struct Args {
     /// Simulated time of that view, such as 25s [default: the end of the run]
     #[arg(long, value_name = "TIME", value_parser = args::time, requires = "node")]
     at: Option<Nanos>,
-    /// Number of fresh seeds on which each change is tested, or 0 to skip the tests [default: 8 to
-    /// 100, depending on the size of the run]
+    /// Simulated work for the experiments, as the approximate time on one core, or 0s to skip them
+    /// [default: 20s]
+    #[arg(long, value_name = "TIME", value_parser = args::time)]
+    budget: Option<Nanos>,
+    /// Number of fresh seeds on which each remedy is tested (at least 8), or 0 to skip the remedies
+    /// [default: as many as the triggers needed]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(..=100_000))]
     remedy_seeds: Option<u32>,
     /// Output format
@@ -155,52 +160,74 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let all = Breakdown { scenario: plan.name.clone(), runs: report.runs.len(), kinds };
         print("breakdown", &|key| explanation::json(key, &all), &|| all.text(width, color))?;
     } else {
-        let run = report.runs.iter().find(|run| run.seed == problems[0].seed);
-        let effects = run.map_or(0, |run| run.effects);
-        explain_first(args, (&scenario, &checked), &problems, (effects, jobs, memory), screen)?;
+        let options = Options { threads: jobs, memory, stop: Some(stop), progress: None };
+        explain_first(args, &scenario, &problems, options, screen)?;
     }
     Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Passed })
 }
 
-/// Explains the first problem. The text appears before the slow tests of the remedies.
-fn explain_first(
+/// Explains a problem by experiment. `remedy_seeds` is the value of `--remedy-seeds`.
+fn investigate(
+    scenario: &Scenario,
+    problem: &Problem,
+    (budget, remedy_seeds): (Nanos, Option<u32>),
+    options: Options<'_>,
+    screen: &Screen,
+) -> Result<explain::Explanation, Failure> {
+    let show = progress::fraction_bar(screen);
+    let show = |done| show("running experiments", done);
+    let mut experiments = Experiments::new(scenario, problem, budget, options, &show)?;
+    let mut found = experiments.explain()?;
+    if remedy_seeds != Some(0) {
+        found.remedies = Some(experiments.remedies(&found, remedy_seeds)?);
+    }
+    Ok(found)
+}
+
+/// Runs a scenario, and prints the tested remedies for its worst problem, or else for its worst
+/// symptom. Prints nothing if it has neither.
+#[expect(dead_code, reason = "for scenarios that are reproduced from logs")]
+pub(super) fn print_remedies(
     args: &Args,
-    (scenario, checked): (&Scenario, &CheckedScenario),
-    problems: &[Problem],
-    (effects, jobs, memory): (u64, usize, u64),
+    scenario: &Scenario,
     screen: &Screen,
 ) -> Result<(), Failure> {
-    let mut found = explain::explain(checked, &problems[0]);
+    let (plan, stop) = (scenario.check()?.plan, Some(interrupt::listen()));
+    let (threads, memory) = args.resources.jobs_and_memory(None, &plan, usize::MAX, screen)?;
+    let report = progress::with_bar(screen, threads, memory, |options| scenario.run_with(options))?;
+    let problems = explain::problems(&plan, &report);
+    let limits = (args.budget.unwrap_or(explain::DEFAULT_BUDGET), args.remedy_seeds);
+    let Some(worst) = problems.iter().find(|p| !p.is_routine && limits.0 > 0) else {
+        return Ok(());
+    };
+    let options = Options { threads, memory, stop, progress: None };
+    let found = investigate(scenario, worst, limits, options, screen)?;
+    found.remedies.map_or(Ok(()), |all| screen.print(&all.text(screen.width, screen.color)))
+}
+
+/// Explains the first problem.
+fn explain_first(
+    args: &Args,
+    scenario: &Scenario,
+    problems: &[Problem],
+    options: Options<'_>,
+    screen: &Screen,
+) -> Result<(), Failure> {
+    let budget = args.budget.unwrap_or(explain::DEFAULT_BUDGET);
+    let found = if budget == 0 || args.node.is_some() {
+        explain::explain(&scenario.check()?, &problems[0])
+    } else {
+        let seeds = if args.format == Format::Svg { Some(0) } else { args.remedy_seeds };
+        investigate(scenario, &problems[0], (budget, seeds), options, screen)?
+    };
     match args.format {
+        _ if interrupt::listen().load(Ordering::Relaxed) => return Ok(()),
         Format::Svg => return screen.print(&found.svg()),
+        Format::Json => return screen.print(&explanation::json("explanation", &found)),
         Format::Text => screen.print(&found.text(screen.width, screen.color))?,
-        Format::Json => {}
-    }
-    if args.remedy_seeds != Some(0) && !found.candidates.is_empty() {
-        let remedies = progress::with_bar(screen, jobs, memory, |options| {
-            explain::test_remedies(scenario, &found, args.remedy_seeds, effects, options)
-        })?;
-        found.remedies = Some(remedies).filter(|_| !interrupt::listen().load(Ordering::Relaxed));
-    }
-    if args.format == Format::Json {
-        return screen.print(&explanation::json("explanation", &found));
     }
     if let Some(remedies) = &found.remedies {
         screen.print(&remedies.text(screen.width, screen.color))?;
-    }
-    // The worst problem can be an exception.
-    let is_alike =
-        |other: &&Problem| (other.seed, other.kind) == (found.problem.seed, found.problem.kind);
-    let alike: Vec<Problem> = problems.iter().filter(is_alike).cloned().collect();
-    if args.remedy_seeds != Some(0) && alike.len() > 2 {
-        let kinds = explain::breakdown(checked, &alike, |_| true);
-        let usual = kinds.iter().flat_map(|kind| &kind.causes).find(|share| share.fraction > 0.5);
-        if let Some(usual) = usual.filter(|usual| usual.cause.name != found.cause.name) {
-            let (all, cause) = (plural(alike.len(), found.problem.kind), usual.cause.name);
-            screen.note(&format!(
-                "most of the {all} in this run have another cause ({cause}); see `--seeds`"
-            ));
-        }
     }
     let is_symptom = found.problem.is_symptom;
     let count = problems.iter().filter(|p| p.is_symptom == is_symptom && !p.is_routine).count();

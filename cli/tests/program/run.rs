@@ -244,7 +244,7 @@ fn the_suggested_explanation_is_about_the_worst_problem() {
         let report: serde_json::Value =
             serde_json::from_str(&shell.read("out/report.json")).expect("JSON");
         let mut words = suggested(&done.out, "explain");
-        words.extend(["--format=json", "--remedy-seeds=0"].map(str::to_owned));
+        words.extend(["--format=json", "--budget=0s"].map(str::to_owned));
         let explained = shell.run_words(&words);
         assert_eq!(explained.code, 0, "{words:?}: {}", explained.err);
         let found: serde_json::Value = serde_json::from_str(&explained.out).expect("JSON");

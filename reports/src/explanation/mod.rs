@@ -9,8 +9,6 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use wavetank_sim_core::sanitize::sanitize_json;
 
-use crate::compare::Verdict;
-
 pub use text::list;
 
 /// The schema identifier of the JSON output.
@@ -96,36 +94,78 @@ pub struct Finding {
     pub sentence: String,
 }
 
-/// A change that was tested against the unchanged scenario.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+/// An event, option or setting that a problem needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Trigger {
+    /// Its path for `--set`, such as `timeline.gc` or `network.loss`.
+    pub path: String,
+    /// Its value, or the action and time of an event. May be empty.
+    pub value: String,
+    /// The number of runs without it that had the problem, and the number of all such runs.
+    pub without: [usize; 2],
+    /// Whether the problem is significantly rarer without it.
+    pub is_confirmed: bool,
+}
+
+/// Triggers that together produce a problem.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct TriggerSet {
+    /// The triggers. Empty if the problem also occurs without events and with default settings.
+    pub triggers: Vec<Trigger>,
+    /// The cause of the problem with only these triggers.
+    pub cause: Finding,
+}
+
+/// What experiments have shown about a problem.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Proof {
+    /// The kind of problem or symptom that the experiments looked for.
+    pub kind: &'static str,
+    /// The number of unchanged runs on fresh seeds that had it, and the number of all such runs.
+    pub reproduced: [usize; 2],
+    /// The sets of triggers. Each is sufficient.
+    pub sets: Vec<TriggerSet>,
+    /// Whether the search ended within its budget.
+    pub is_complete: bool,
+    /// The seed of the chain of events, if it comes from a run with only the first set of triggers.
+    pub reduced_seed: Option<u64>,
+}
+
+impl Proof {
+    /// Returns whether the experiments have confirmed the first set of triggers.
+    pub fn is_confirmed(&self) -> bool {
+        self.sets.first().is_some_and(|set| set.triggers.iter().all(|one| one.is_confirmed))
+    }
+}
+
+/// An operator action that makes a problem significantly smaller.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Remedy {
     /// The overrides, each as `PATH=VALUE` for `--set` or `--with`.
     pub settings: Vec<String>,
-    /// The problem's metric and aggregation, as `METRIC:AGG`.
-    pub statistic: String,
-    /// The metric without and with the change. `None` is infinite or without data.
-    pub values: [Option<f64>; 2],
-    /// The same in words, such as `38 → 2 (-95%)`.
-    pub effect: String,
-    /// Whether the change is better.
-    pub verdict: Verdict,
-    /// The scorecard's regressions, largest first.
-    pub costs: Vec<String>,
+    /// The operator's command as a timeline event, if the remedy is one.
+    pub event: Option<String>,
+    /// The number of runs with the problem, without and with the remedy.
+    pub runs: [usize; 2],
+    /// The fraction of the problem's total duration, or else of its count, that remains.
+    pub remainder: f64,
+    /// The largest regression of another metric.
+    pub cost: Option<String>,
+    /// Whether the budget sufficed for all standard conditions.
+    pub is_guarded: bool,
 }
 
 /// The results of testing remedies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Remedies {
-    /// The first and last seed. They exclude the seed of the problem.
-    pub seeds: [u64; 2],
-    /// The label of the metric by which the changes are evaluated.
-    pub label: String,
-    /// Up to three changes, the most helpful first.
+    /// The number of fresh seeds.
+    pub seeds: usize,
+    /// Up to three remedies, the most helpful first.
     pub changes: Vec<Remedy>,
-    /// A note on the scorecard's rows that the scenario does not measure, which may hide a cost.
-    pub not_measured: Option<String>,
-    /// The changes that were not tested because the runs are too large.
-    pub untested: Vec<Vec<String>>,
+    /// The number of candidates that did not help or caused another problem.
+    pub rejected: usize,
+    /// The number of candidates for which the budget did not suffice.
+    pub untested: usize,
 }
 
 /// The explanation of one problem.
@@ -137,6 +177,9 @@ pub struct Explanation {
     pub problem: Problem,
     /// The cause.
     pub cause: Finding,
+    /// The results of experiments, if there were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proof: Option<Proof>,
     /// The chain of events, in time order.
     pub chain: Vec<Step>,
     /// The changes that the cause suggests, each a list of `PATH=VALUE` overrides.

@@ -3,10 +3,9 @@
 use indexmap::IndexMap;
 use wavetank_sim_core::outcome::Unit;
 
-use super::{Breakdown, Explanation, Problem, Remedies};
+use super::{Breakdown, Explanation, Finding, Problem, Proof, Remedies};
 use crate::{
     answers::document::abbreviated_names,
-    compare::Verdict,
     document::{Cell, Table},
     terminal::{TextPage, Tone, style},
     units::{brief, plural, time},
@@ -85,54 +84,114 @@ impl Explanation {
         let facts = check.filter_map(|(name, text)| Some(format!("{name}: {}.", text?)));
         page.header(&[title, facts.collect::<Vec<_>>().join(" ")]);
         page.line("");
-        page.paragraph(0, style::BOLD, &format!("Cause: {}. {}.", cause.name, cause.sentence));
+        let proof = self.proof.as_ref();
+        let doubt = if proof.is_none_or(Proof::is_confirmed) { "" } else { " (unconfirmed)" };
+        page.paragraph(
+            0,
+            style::BOLD,
+            &format!("Cause{doubt}: {}. {}.", cause.name, cause.sentence),
+        );
+        for other in proof.iter().flat_map(|proof| proof.sets.iter().skip(1)) {
+            let Finding { name, sentence, .. } = &other.cause;
+            if other.cause != *cause && other.triggers.iter().all(|one| one.is_confirmed) {
+                page.paragraph(0, style::BOLD, &format!("Other cause: {name}. {sentence}."));
+            }
+        }
         let digits = chain.last().map_or(0, |step| timestamp(step.time_ns).len());
         let rows = chain.iter().map(|step| {
             let time = format!("{:>digits$}", timestamp(step.time_ns));
             vec![time.into(), step.node.as_str().into(), step.text.as_str().into()]
         });
         page.section(&Table::new(&["Events", "", ""], rows));
+        if let Some(seed) = proof.and_then(|proof| proof.reduced_seed).filter(|_| digits > 0) {
+            let note = format!("These events are from seed {seed} with only the triggers below.");
+            page.paragraph(2, style::FAINT, &note);
+        }
+        if let Some(proof) = proof {
+            proof.write(&mut page);
+        }
         page.out
     }
 }
 
+impl Proof {
+    /// Adds the triggers to a page.
+    fn write(&self, page: &mut TextPage) {
+        let [hits, runs] = self.reproduced;
+        let sample = format!(" ({} in {hits} of {runs} fresh runs)", self.kind);
+        page.heading(&format!("Triggers{}", if runs > 0 { &sample } else { "" }));
+        for (index, set) in self.sets.iter().enumerate() {
+            let title = match (set.triggers.len(), self.sets.len(), index) {
+                (0, ..) => "None. This also happens without events and with default settings.",
+                (1, 1, _) => "",
+                (1, _, 0) => "Either",
+                (1, ..) => "Or",
+                (_, 1, _) => "All of",
+                (.., 0) => "Either all of",
+                _ => "Or all of",
+            };
+            page.paragraph(2, style::NONE, title);
+            for one in &set.triggers {
+                let mark = if one.is_confirmed { Tone::Good } else { Tone::Plain }.mark().0;
+                let name = match one.path.strip_prefix("timeline.").filter(|id| !id.contains('.')) {
+                    Some(id) => format!("event `{id}` ({})", one.value),
+                    None if one.value.is_empty() => one.path.clone(),
+                    None => format!("{}={}", one.path, one.value),
+                };
+                let ([hits, runs], doubt) = (one.without, ", unconfirmed");
+                let result = format!("{hits} of {runs} without it").replace(' ', "\u{a0}");
+                let text =
+                    format!("{mark} {name}: {result}{}", if one.is_confirmed { "" } else { doubt });
+                page.paragraph(if title.is_empty() { 2 } else { 4 }, style::NONE, &text);
+            }
+        }
+        let note = match (self.is_complete, self.sets.is_empty()) {
+            (true, true) => "The problem is too rare for experiments.",
+            (true, false) if self.sets.len() > 1 => {
+                "Each alternative was tested without the others."
+            }
+            (true, false) => "",
+            (false, true) => "The budget ran out. Raise `--budget` to confirm the cause.",
+            (false, false) => "The budget ran out. Raise `--budget` to look for other triggers.",
+        };
+        page.paragraph(2, style::FAINT, note);
+    }
+}
+
 impl Remedies {
-    /// Renders each change with its effect and its cost.
+    /// Renders each remedy with its effect and its cost.
     pub fn text(&self, width: usize, color: bool) -> String {
         let mut page = TextPage::new(width, color);
         page.line("");
-        let untested: Vec<String> = self.untested.iter().map(|change| change.join(" ")).collect();
-        let untested = (!untested.is_empty()).then(|| {
-            let changes = untested.join(", ");
-            format!("Not tested, because the runs are large (use `--remedy-seeds 8`): {changes}")
-        });
-        if self.changes.is_empty() {
-            let text = untested.as_deref().unwrap_or("No setting addresses this cause.");
-            page.paragraph(0, style::NONE, text);
-            return page.out;
-        }
-        let seeds = plural(self.seeds[1].wrapping_sub(self.seeds[0]) + 1, "fresh seed");
-        page.paragraph(0, style::BOLD, &format!("What would help ({}, {seeds})", self.label));
+        page.line(&page.style(style::BOLD, "What to do"));
         for change in &self.changes {
-            let (tone, remark) = match change.verdict {
-                Verdict::Better => (Tone::Good, ""),
-                Verdict::Worse => (Tone::Bad, ", worse"),
-                Verdict::None => (Tone::Plain, ", no clear change"),
-                Verdict::Equal => (Tone::Plain, ", no effect"),
-            };
-            let (mark, settings) = (tone.mark().0, change.settings.join(" "));
-            page.paragraph(
-                2,
-                style::NONE,
-                &format!("{mark} {settings}: {}{remark}", change.effect),
-            );
-            if let (Some(largest), Tone::Good) = (change.costs.first(), tone) {
-                page.paragraph(4, style::FAINT, &format!("Worst cost: {largest}"));
+            let mark = if change.is_guarded { Tone::Good } else { Tone::Plain }.mark().0;
+            let action = change.event.as_ref().map(|event| format!("Add the event {event}"));
+            let action = action.unwrap_or_else(|| change.settings.join(" "));
+            page.paragraph(2, style::NONE, &format!("{mark} {action}"));
+            let ([before, after], seeds) = (change.runs, self.seeds);
+            let less =
+                format!(", {:.0}% less in total", (100.0 - 100.0 * change.remainder).floor());
+            let less = if after > 0 { &less } else { "" };
+            let effect = format!("Affected runs: {before} → {after} of {seeds}{less}");
+            let cost = change.cost.as_ref().map(|cost| format!("Worst cost: {cost}"));
+            let doubt = "Not checked under all standard conditions (raise `--budget`)".to_owned();
+            for line in [Some(effect), cost, (!change.is_guarded).then_some(doubt)].iter().flatten()
+            {
+                page.paragraph(4, style::FAINT, line);
             }
         }
-        for note in self.not_measured.iter().chain(&untested) {
-            page.paragraph(2, style::FAINT, note);
-        }
+        let note = match (self.untested, self.rejected) {
+            (1.., _) => {
+                format!("Not tested: {} (raise `--budget`).", plural(self.untested, "change"))
+            }
+            _ if !self.changes.is_empty() => String::new(),
+            (_, 0) => "Wavetank knows no setting or procedure that prevents this.".to_owned(),
+            (_, n) => {
+                format!("Tested {}, but none helped without doing harm.", plural(n, "change"))
+            }
+        };
+        page.paragraph(2, style::NONE, &note);
         page.out
     }
 }

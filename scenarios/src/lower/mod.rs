@@ -132,9 +132,19 @@ pub(crate) fn read(cx: &ReadContext<'_>, root: &Node) -> Option<CheckedScenario>
     let mut cluster = cluster?;
     add_user_program(&entries, &mut cluster.configs);
     let timeline = resolve_config_changes(timeline.as_ref(), entries, &mut cluster.configs)?;
-    let (seeds, duration) = (seeds as u32, duration?);
+    let (seeds, duration, picks) = (seeds as u32, duration?, BTreeMap::new());
     Some(CheckedScenario {
-        plan: Plan { name: name?, seed, seeds, duration, cluster, network, timeline, most_queued },
+        plan: Plan {
+            name: name?,
+            seed,
+            seeds,
+            duration,
+            cluster,
+            network,
+            timeline,
+            most_queued,
+            picks,
+        },
         description,
         thresholds,
         sets_seeds,

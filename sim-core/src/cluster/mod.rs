@@ -228,6 +228,7 @@ impl<'p> Simulation<'p> {
         let name = |slot| self.plan.cluster.name(slot);
         self.exits.finish(&metrics::EXITS_CHECK, name, name, &mut outcome);
         outcome.rank_problems();
+        outcome.picks = self.script.picks;
         outcome
     }
 }

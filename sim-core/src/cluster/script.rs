@@ -26,8 +26,8 @@ use crate::{
     net::{Condition, ConditionId},
     observe::{ClusterChange, Occurrence, reachability::accept_each_other},
     plan::{
-        Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, EntryIndex, ProgramFault, RepeatInterval,
-        RepeatLimit, RestartOptions, Selector, SlotSet, Wait, When,
+        Action, Alerts, CPU_TIME_PER_MESSAGE, CrashKind, EntryIndex, Picks, ProgramFault,
+        RepeatInterval, RepeatLimit, RestartOptions, Selector, SlotSet, Wait, When,
     },
     pool::{cluster_ref, start::purpose},
     watch::{self, NodeFault, emit},
@@ -176,7 +176,7 @@ pub struct Script {
     tasks: FxHashMap<TaskId, Task>,
     next_task: TaskId,
     /// The selected slots, by timeline event and selector number.
-    pub(super) picks: FxHashMap<(EntryIndex, u8), Vec<Slot>>,
+    pub(super) picks: Picks,
     /// Timeline events with `after` whose first occurrence has been scheduled.
     scheduled_dependents: FxHashSet<EntryIndex>,
     /// Active node faults, by slot and kind. Each value is a service time, a clock drift or 1

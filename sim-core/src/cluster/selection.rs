@@ -26,7 +26,9 @@ impl Simulation<'_> {
                 all.filter(|slot| among.contains(*slot)).collect()
             }
             Candidates::Picked(other) => {
-                self.script.picks.get(&(*other, 0)).cloned().unwrap_or_default()
+                let picked =
+                    [&self.script.picks, &self.plan.picks].map(|all| all.get(&(*other, 0)));
+                picked[0].or(picked[1]).cloned().unwrap_or_default()
             }
         };
         if candidates.is_empty() && matches!(selector.candidates, Candidates::Role(..)) {
@@ -39,10 +41,13 @@ impl Simulation<'_> {
             self.script.picks.entry((entry, part)).or_insert_with(|| candidates.clone());
             return candidates;
         };
+        // A role may belong to other nodes than in the earlier run.
+        let has_role = matches!(selector.candidates, Candidates::Role(..));
+        let pinned = self.plan.picks.get(&(entry, part)).filter(|_| !has_role);
         if !selector.repick
-            && let Some(kept) = self.script.picks.get(&(entry, part))
+            && let Some(kept) = pinned.or_else(|| self.script.picks.get(&(entry, part))).cloned()
         {
-            return kept.clone();
+            return self.script.picks.entry((entry, part)).or_insert(kept).clone();
         }
         let mut pool = candidates;
         self.retain_eligible(entry, part, selector.repick, &mut pool);

@@ -7,7 +7,7 @@ mod consul;
 mod network;
 mod timeline;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_applications::Config;
 use wavetank_protocol::Nanos;
@@ -37,7 +37,13 @@ pub struct Plan {
     pub timeline: Vec<Entry>,
     /// Ends the run early when the average broadcast queue length per node exceeds this value.
     pub most_queued: Option<u32>,
+    /// The picks of an earlier run, which events repeat instead of drawing their own. Experiments
+    /// use this to remove an event without changing the targets of the others.
+    pub picks: Picks,
 }
+
+/// The slots that timeline events have selected, by event and selector number.
+pub type Picks = BTreeMap<(EntryIndex, u8), Vec<Slot>>;
 
 impl Plan {
     /// Returns whether a link or a timeline event limits bandwidth.

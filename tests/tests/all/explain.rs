@@ -9,8 +9,9 @@ use rayon::prelude::*;
 use serde_json::{Map, Value};
 use wavetank::{
     Options, Scenario,
-    explain::{self, Explanation, Step},
-    reports::compare::Verdict,
+    explain::{self, DEFAULT_BUDGET, Experiments, Explanation, Problem, Step},
+    protocol::{Nanos, time::SECOND},
+    scenarios::edit,
     trace::{self, Filter},
 };
 use wavetank_tests::recount::campaign::Campaign;
@@ -25,15 +26,14 @@ fn fixtures() -> Vec<Scenario> {
     all.into_iter().filter(|(name, _)| name.contains(&wanted)).map(|(_, file)| file).collect()
 }
 
-/// Explains the worst problem behind a scenario's first threshold, or else its worst problem. Also
-/// returns the number of effects in its first run.
-fn worst(scenario: &Scenario) -> Option<(Explanation, u64)> {
+/// Explains the worst problem behind a scenario's first threshold, or else its worst problem.
+fn worst(scenario: &Scenario) -> Option<Explanation> {
     let report = scenario.run_with(Options { threads: 1, ..Options::default() }).unwrap();
     let problems = explain::problems(&scenario.check().unwrap().plan, &report);
     let metric = report.thresholds.first().map(|threshold| &threshold.metric);
     let worst =
         problems.iter().find(|p| metric.is_none_or(|metric| explain::concerns(p, metric)))?;
-    Some((explain::explain(&scenario.check().unwrap(), worst), report.runs[0].effects))
+    Some(explain::explain(&scenario.check().unwrap(), worst))
 }
 
 /// Returns the first event of the chains that is not in the trace of their run.
@@ -57,7 +57,7 @@ fn untraced<'a>(scenario: &Scenario, explanations: &'a [Explanation]) -> Option<
 fn the_planted_cause_is_named_with_and_without_a_distraction() {
     let check = |scenario: &Scenario| {
         let checked = scenario.check().unwrap();
-        let Some((found, _)) = worst(scenario) else {
+        let Some(found) = worst(scenario) else {
             return Some(format!("{}: no problem", checked.plan.name));
         };
         let is_planted = checked.plan.timeline.iter().any(|entry| entry.id == "planted");
@@ -129,30 +129,144 @@ fn a_breakdown_separates_two_causes() {
     assert_eq!((names, kinds[0].explained), (vec!["frozen node", "high latency"], problems.len()));
 }
 
-/// Checks the first suggestion on 100 seeds that did not take part in choosing it. `make remedies`
-/// runs this test.
+/// Returns the first problem that `wavetank explain` would list.
+fn first_problem(scenario: &Scenario) -> Option<Problem> {
+    let report = scenario.run_with(Options { threads: 1, ..Options::default() }).unwrap();
+    explain::problems(&scenario.check().unwrap().plan, &report).into_iter().next()
+}
+
+fn experiments<'a>(scenario: &'a Scenario, problem: &'a Problem, budget: Nanos) -> Experiments<'a> {
+    let options = Options { threads: 1, ..Options::default() };
+    Experiments::new(scenario, problem, budget, options, &|_| ()).unwrap()
+}
+
+/// Returns the confirmed triggers by their last keys, as in `a b | c` for two sufficient sets.
+fn confirmed(found: &Explanation) -> String {
+    let sets = found.proof.iter().flat_map(|proof| &proof.sets).map(|set| {
+        let confirmed = set.triggers.iter().filter(|trigger| trigger.is_confirmed);
+        confirmed.filter_map(|one| one.path.rsplit('.').next()).collect::<Vec<_>>().join(" ")
+    });
+    sets.collect::<Vec<_>>().join(" | ")
+}
+
+fn incident(name: &str) -> Scenario {
+    let folder = if name == "three-leaders" { "verdicts" } else { "explain" };
+    Scenario::load(format!("{}/data/{folder}/{name}.yaml", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+#[test]
+fn experiments_find_the_triggers_of_known_incidents() {
+    // The file, its triggers, a part of the text, and a change that must be suggested.
+    let all = [
+        (
+            "all-servers-leave",
+            "leave-1 leave-2 leave-3 restart-1 version",
+            "no Raft peers",
+            "version",
+        ),
+        ("discovery-fails", "discovery-outage-1", "Cause: discovery outage", "discovery=static"),
+        ("frozen-holder", "freeze", "Only the agent was paused", "lock_delay"),
+        ("leaving-follower", "cycle version leave", "Begins to leave", "leave=false"),
+        ("long-and-brief-symptoms", "partition-1", "partition death (", ""),
+        ("removed-server", "first second", "Cause: server without a vote", "min_quorum=3"),
+        ("three-leaders", "bootstrap_expect", "`bootstrap_expect: 1`", "bootstrap_expect=3"),
+        ("tiny-delay", "loss", "Cause: packet loss", "suspicion_mult"),
+        ("tiny-loss", "culprit f", "Cause: stale server. `culprit`", "allow_stale=false"),
+        ("two-causes", "b | a", "Other cause: stuck disk", ""),
+        ("wrong-key", "join-1 encryption", "Cause: wrong key", "encryption"),
+    ];
+    all.into_par_iter().for_each(|(name, triggers, part, change)| {
+        let scenario = incident(name);
+        let problem = first_problem(&scenario).unwrap();
+        let found = experiments(&scenario, &problem, DEFAULT_BUDGET).explain().unwrap();
+        let (text, changes) = (found.text(200, false), found.candidates.concat().join(" "));
+        assert_eq!(confirmed(&found), triggers, "{text}");
+        assert!(text.contains(part) && !text.contains("noise"), "{text}");
+        assert!(changes.contains(change) && !changes.contains("raft_multiplier"), "{changes}");
+    });
+}
+
+#[test]
+fn only_remedies_that_help_without_harm_are_listed() {
+    // The file, a remedy that is listed, and a candidate that is not.
+    let all = [
+        ("clusters-merge", "team-b.config.label=b", "gossip_nodes=4"),
+        ("mimir-zone-loss", "forget: [a-0, ", "auto_forget=1m"),
+        ("removed-server", "min_quorum=3", "raft_multiplier=1"),
+    ];
+    all.into_par_iter().for_each(|(name, good, bad)| {
+        let scenario = incident(name).seed(1);
+        let problem = first_problem(&scenario).unwrap();
+        let mut experiments = experiments(&scenario, &problem, DEFAULT_BUDGET / 4);
+        let mut found = experiments.explain().unwrap();
+        found.candidates.insert(0, vec![bad.to_owned()]);
+        let text = experiments.remedies(&found, Some(8)).unwrap().text(200, false);
+        assert!(text.contains(good) && !text.contains(bad), "{text}");
+    });
+}
+
+#[test]
+fn a_cause_is_unconfirmed_if_the_budget_runs_out() {
+    let scenario = incident("removed-server").seed(1);
+    let problem = first_problem(&scenario).unwrap();
+    let mut experiments = experiments(&scenario, &problem, SECOND / 20);
+    let found = experiments.explain().unwrap();
+    assert!(found.text(80, false).contains("Cause (unconfirmed): server without a vote"));
+    let remedies = experiments.remedies(&found, None).unwrap();
+    assert!(remedies.changes.is_empty() && remedies.untested > 0);
+}
+
+#[test]
+fn an_event_keeps_its_nodes_when_another_one_is_removed() {
+    // `victim` needs the node that `chooser` picks, but not what `chooser` does.
+    let timeline = [
+        "at: 1s, id: chooser, update: {nodes: {pick: 1, as: chosen}}",
+        "after: {event: chooser, delay: 1s}, for: 20s, id: victim, pause: {nodes: {picked: chosen}}",
+    ];
+    let scenario = Scenario::parse(&common::text("nodes: 8", "", "40s", &timeline)).unwrap();
+    let problem = first_problem(&scenario).unwrap();
+    let found = experiments(&scenario, &problem, DEFAULT_BUDGET).explain().unwrap();
+    assert_eq!(confirmed(&found), "victim");
+}
+
+/// Adds a harmless fault to random scenarios that have a problem. `make causes` runs this test.
 #[test]
 #[ignore = "takes minutes"]
-fn the_first_suggestion_reduces_the_problem_on_fresh_seeds() {
-    let (mut helpful, mut tried) = (0, 0);
-    for scenario in fixtures() {
-        let (mut found, effects) = worst(&scenario).unwrap();
-        let test = |found: &Explanation, seeds| {
-            explain::test_remedies(&scenario, found, seeds, effects, Options::default())
-                .unwrap()
-                .changes
-        };
-        let Some(first) = test(&found, None).into_iter().next() else { continue };
-        (found.candidates, found.problem.seed) = (vec![first.settings], 1_000_000);
-        let confirmed = test(&found, Some(100)).remove(0);
-        println!(
-            "{}: {:?} {} {:?}",
-            found.scenario, confirmed.settings, confirmed.effect, confirmed.verdict
-        );
-        helpful += usize::from(confirmed.verdict == Verdict::Better);
-        tried += 1;
-    }
-    assert!(10 * helpful >= 9 * tried, "{helpful} of {tried}");
+fn a_harmless_fault_is_not_confirmed_as_a_cause() {
+    let number = |name, default| env::var(name).map_or(default, |text| text.parse().unwrap());
+    let (cases, campaign) =
+        (number("CASES", 300), Campaign { scenarios: 0, seed: number("SEED", 1) });
+    let check = |case: u64| {
+        // Each case takes the first of its random scenarios that has a problem.
+        let generate =
+            [Campaign::consul, Campaign::scenario, Campaign::application][case as usize % 3];
+        let fault = ["loss: 0.001%", "delay: 100us"][case as usize % 2];
+        let found = (1000 * case..).find_map(|number| {
+            let event = format!("{{at: 0s, id: noise, {fault}}}");
+            let text = edit::add_entry(&generate(&campaign, number).file(), &event).ok()?;
+            let scenario = Scenario::parse(&text).unwrap();
+            let problem = first_problem(&scenario).filter(|problem| !problem.is_symptom)?;
+            Some(experiments(&scenario, &problem, DEFAULT_BUDGET).explain().unwrap())
+        });
+        let found = found.unwrap();
+        let proof = found.proof.as_ref().unwrap();
+        let is_blamed = confirmed(&found).contains("noise")
+            || proof.is_confirmed() && found.cause.event.as_deref() == Some("noise");
+        let is_unclear = found.cause.name == "unclear";
+        let (kind, cause) = (found.problem.kind, found.cause.name);
+        let doubt = if proof.is_confirmed() { "" } else { " (unconfirmed)" };
+        println!("{case}: {kind}: {cause}{doubt}: {} {:?}", confirmed(&found), proof.reproduced);
+        if is_blamed || is_unclear {
+            println!("{}", found.text(100, false));
+        }
+        [is_blamed, is_unclear, !proof.is_confirmed()]
+    };
+    let all: Vec<_> = (0..cases).into_par_iter().map(check).collect();
+    let [blamed, unclear, open] = [0, 1, 2].map(|i| all.iter().filter(|one| one[i]).count() as u64);
+    println!(
+        "{cases} cases: {blamed} blame the harmless fault, {unclear} unclear, {open} unconfirmed"
+    );
+    assert!(100 * blamed <= cases && 20 * unclear <= cases);
 }
 
 #[test]

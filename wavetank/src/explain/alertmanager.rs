@@ -16,12 +16,11 @@ use wavetank_sim_core::{
     Slot,
     metrics::{self, Topic},
     plan::{self, Action, AppAction},
-    threshold::Aggregate,
 };
 
 use super::{
     Kind, Problem, Step, causes,
-    evidence::{Blame, Votes, script_step, source, time},
+    evidence::{Blame, script_step, source, time},
     recording::Recording,
     seen::Seen,
     spread::{self, Journey},
@@ -36,12 +35,13 @@ causes! {
     STORM "alert storm" "Notification log entries were created faster than gossip could send them." ["gossip_interval/4"]
     OVERSIZE "oversize messages" "Messages that are too large for gossip filled Alertmanager's TCP queue." ["push_pull_interval/6"]
     FEW_COPIES "few gossip nodes" "`gossip_nodes` is also Alertmanager's retransmit multiplier, and no copy of a message reached a peer." ["gossip_nodes*3"]
-    SLOW_RECEIVER "slow receiver" "The receiver responded so late that the next peer sent the notification too." ["peer_timeout*2",  "timeline.{event}=null"]
-    FAILING_RECEIVER "failing receiver" "The receiver rejected notifications, so peers retried or gave up." ["timeline.{event}=null"]
+    SLOW_RECEIVER "slow receiver" "The receiver responded so late that the next peer sent the notification too." ["peer_timeout*2"]
+    FAILING_RECEIVER "failing receiver" "The receiver rejected notifications, so peers retried or gave up." []
     PEER_TIMEOUT "short peer timeout" "`peer_timeout` was too short for a notification and the gossip of its log entry." ["peer_timeout*4", "peer_timeout=15s"]
     SKEW "skewed alerts" "Peers received an alert at different times, so their turns coincided." ["timeline.{event}.alert.paired=false"]
     OVERLAP "overlapping flushes" "A peer's wait was longer than `group_interval`, so its flushes drifted into the turn of another peer." ["peer_timeout/4", "group_interval*4"]
-    RESTART "restarted peer" "A restarted peer lacked earlier log entries, silences or alerts, or flushed out of step." ["settle_timeout=1m", "timeline.{event}=null"]
+    SEPARATE "separate clusters" "Peers of different clusters received the same alerts, and each cluster notified." []
+    RESTART "restarted peer" "A restarted peer lacked earlier log entries, silences or alerts, or flushed out of step." ["settle_timeout=1m"]
 }
 
 const SILENCE: Replication = Replication {
@@ -54,7 +54,6 @@ const DUPLICATE: Kind = Kind {
     metric: &metrics::NOTIFICATIONS_DUPLICATES,
     name: "duplicate notification",
     thresholds: &[Topic::Duplicates],
-    statistic: (None, Aggregate::Count),
     remedies: &["peer_timeout*4", "push_pull_interval/6"],
     find: duplicates,
     routine: |_| None,
@@ -95,7 +94,6 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         metric: &metrics::SILENCES_T100,
         name: "slow silence",
-        statistic: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(store::due(plan)),
         ..MISSED_SILENCE
@@ -338,6 +336,12 @@ fn duplicate(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> O
         late.map(|line| store::arrival_step(line.any(), "the other log entry", line.logged_ns)),
     );
 
+    let clusters = run.plan.cluster.separate_clusters();
+    if clusters.get(leader.index()) != clusters.get(follower.index()) {
+        let (a, b) = (ahead.node(), behind.node());
+        let sentence = format!("{a} and {b} belong to different clusters, but got the same alerts");
+        return Some(Blame::new(SEPARATE, sentence));
+    }
     let just_before = |line: Seen<'_, Notifying>| {
         let at = line.time.saturating_sub(1);
         run.node_fault(line.slot, at.saturating_sub(1)..=at)
@@ -496,7 +500,7 @@ fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
         line.step(format!("Delivers the notification after {}", time(line.time - since)))
     }));
     let period = since..=until.min(since + expected.patience_ns.unwrap_or(0));
-    let mut votes = Votes::default();
+    let mut found = Vec::new();
     for (index, slot) in run.plan.cluster.all_slots().enumerate() {
         let mut decisions = run.at::<Notifying>(slot, since..=until);
         let decided = decisions.find(|line| (line.number, line.firing) == (number, is_firing));
@@ -529,10 +533,10 @@ fn lost(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Option
             steps.extend(decided.map(decision_step));
             steps.extend(given_up.map(|line| line.step("Gives up at the end of the flush")));
         }
-        // A peer that failed to deliver says more than one that did not try.
-        votes.add(blame, if decided.is_some() { 2.0 } else { 1.0 });
+        found.extend(blame.map(|blame| (decided.is_none(), blame)));
     }
-    let blame = votes.winner()?;
+    // A peer that failed to deliver says more than one that did not try.
+    let (_, blame) = found.into_iter().min_by_key(|(is_passive, _)| *is_passive)?;
     let ended = run
         .lines::<Script>(since..=until)
         .find(|l| l.what == ScriptStep::Ends && Some(l.id()) == blame.event.as_deref());

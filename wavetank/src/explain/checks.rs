@@ -12,7 +12,7 @@ use wavetank_sim_core::metrics::{self as m, Metric};
 
 use super::{
     Finding, Kind, Problem, Step,
-    evidence::{Blame, UNCLEAR, Votes},
+    evidence::{Blame, UNCLEAR},
     recording::{Recording, node_of},
 };
 
@@ -39,8 +39,9 @@ pub(super) fn name(metric: &Metric) -> &'static str {
     Kind::all().find(|kind| kind.metric == metric).map_or(metric.wording().noun, |kind| kind.name)
 }
 
-/// Returns the cases of a kind of problem, worst first. There is at least one.
-pub(super) fn cases(kind: &ProblemKind<'_>, symptoms: &[Problem]) -> Vec<Problem> {
+/// Returns the cases of a kind of problem, worst first. There is at least one. Symptoms whose
+/// metrics have `failed` a threshold are the most telling.
+pub(super) fn cases(kind: &ProblemKind<'_>, symptoms: &[Problem], failed: &[&str]) -> Vec<Problem> {
     let (seed, metric) = (kind.seed, kind.metric.name);
     let base = Problem { seed, metric, kind: name(kind.metric), ..Problem::default() };
     if kind.cases.is_empty() {
@@ -48,7 +49,10 @@ pub(super) fn cases(kind: &ProblemKind<'_>, symptoms: &[Problem]) -> Vec<Problem
     }
     let related =
         SYMPTOMS.iter().find(|(check, _)| *check == kind.metric).map_or(&[][..], |row| row.1);
-    let rank = |symptom: &Problem| related.iter().position(|metric| metric.name == symptom.metric);
+    let rank = |symptom: &Problem| {
+        let position = related.iter().position(|metric| metric.name == symptom.metric)?;
+        Some(if failed.contains(&symptom.metric) { 0 } else { position + 1 })
+    };
     let mut related: Vec<_> = symptoms.iter().filter_map(|s| Some((rank(s)?, s))).collect();
     related.sort_by_key(|(_, symptom)| symptom.seed);
     let cases = kind.cases.iter().map(|case| {
@@ -107,10 +111,7 @@ pub(super) fn udp_outage(
     let slots: Vec<_> = problem.observers.iter().filter_map(|name| run.slot(name)).collect();
     let packets = run.packets(problem.from_ns..=problem.until_ns.unwrap_or(run.end));
     let own = packets.filter(|packet| slots.contains(&packet.from) || slots.contains(&packet.to));
-    let mut votes = Votes::default();
-    for packet in own.take(MAX_PACKETS) {
-        let limit = run.config(packet.from, packet.time).probe_timeout;
-        votes.add(run.packet_fault(packet, limit, "a packet"), 1.0);
-    }
-    votes.winner()
+    own.take(MAX_PACKETS).find_map(|packet| {
+        run.packet_fault(packet, run.config(packet.from, packet.time).probe_timeout, "a packet")
+    })
 }

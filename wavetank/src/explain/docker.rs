@@ -2,10 +2,7 @@
 
 use wavetank_protocol::time::MINUTE;
 use wavetank_reports::report::Run;
-use wavetank_sim_core::{
-    metrics::{self, Topic},
-    threshold::Aggregate,
-};
+use wavetank_sim_core::metrics::{self, Topic};
 
 use super::{
     Kind, Problem, Step, causes,
@@ -55,7 +52,6 @@ const LOST: Kind = Kind {
     metric: &metrics::ENDPOINTS_LOST,
     name: "lost endpoint",
     thresholds: &[Topic::LostContainers],
-    statistic: (None, Aggregate::Count),
     remedies: &["suspicion_mult*4"],
     find: Kind::incidents,
     routine: |_| None,
@@ -75,7 +71,6 @@ const STALE: Kind = Kind {
     metric: &metrics::ENDPOINTS_STALE,
     name: "stale endpoint",
     thresholds: &[Topic::StaleContainers],
-    statistic: (Some(&metrics::ENDPOINTS_STALE_TIME), Aggregate::Mean),
     find: |kind, run| stale_endpoints(kind, run, false),
     routine: |plan| Some(store::due(plan)),
     explain: stale,
@@ -96,7 +91,6 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         metric: &metrics::ENDPOINTS_T100,
         name: "slow container",
-        statistic: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: STALE.routine,
         ..MISSED

@@ -1,6 +1,6 @@
 //! The evidence that all products share: faults of nodes and of the network.
 //!
-//! Only faults on the nodes and packets of a problem count, so an unrelated fault is never blamed.
+//! Only faults on the nodes and packets of a problem count. Experiments decide whether they matter.
 
 use std::ops::RangeInclusive;
 
@@ -8,12 +8,12 @@ use wavetank_protocol::{Nanos, config::RejectReason};
 use wavetank_sim_core::{
     Slot,
     net::DropReason,
-    plan::{Action, Direction, Entry, PathFault, SerfAction, Transport},
+    plan::{Action, Direction, Entry, PathFault, ProgramFault, SerfAction, Transport},
     watch::NodeFault,
 };
 
 use super::{
-    Cause, Finding, Message, Step, causes,
+    Cause, Finding, Message, Step, causes, consul, joins,
     recording::{Datagram, Fate, Recording},
     seen::{self, Seen},
 };
@@ -26,22 +26,22 @@ pub(super) use wavetank_reports::units::time;
 
 causes! {
     UNCLEAR "unclear" "The evidence does not single out a cause." []
-    FROZEN "frozen node" "A `pause` froze a node, as a long garbage collection or a starved VM does." ["timeline.{event}=null"]
-    SLOW "slow node" "A `slow` fault made a node handle messages too late." ["timeline.{event}=null"]
-    STOPPED "stopped node" "A node crashed, left or was restarting." []
-    PARTITION "partition" "A partition or firewall blocked all traffic between two nodes." ["timeline.{event}=null"]
-    ONE_WAY "one-way block" "Traffic was blocked in one direction." ["timeline.{event}=null"]
-    CLOSED_UDP "closed UDP port" "UDP was blocked while TCP worked." ["disable_tcp_pings=false", "timeline.{event}=null"]
-    CLOSED_TCP "closed TCP port" "TCP was blocked while UDP worked." ["timeline.{event}=null"]
-    PATH_LOSS "lossy path" "A `loss` or `corrupt` fault dropped packets." ["disable_tcp_pings=false", "timeline.{event}=null"]
+    FROZEN "frozen node" "A `pause` froze a node, as a long garbage collection or a starved VM does." []
+    SLOW "slow node" "A `slow` fault made a node handle messages too late." []
+    STOPPED "stopped node" "A node crashed, left or was restarting." ["+force-leave"]
+    PARTITION "partition" "A partition or firewall blocked all traffic between two nodes." []
+    ONE_WAY "one-way block" "Traffic was blocked in one direction." []
+    CLOSED_UDP "closed UDP port" "UDP was blocked while TCP worked." ["disable_tcp_pings=false"]
+    CLOSED_TCP "closed TCP port" "TCP was blocked while UDP worked." []
+    PATH_LOSS "lossy path" "A `loss` or `corrupt` fault dropped packets." ["disable_tcp_pings=false"]
     LOSS "packet loss" "The network's own loss, in `network`, dropped packets." ["disable_tcp_pings=false"]
-    LATENCY "high latency" "Packets arrived too late." ["probe_interval*2 probe_timeout*2", "timeline.{event}=null"]
-    BANDWIDTH "bandwidth limit" "A rate limit delayed or dropped packets." ["gossip_interval*2", "timeline.{event}=null"]
-    WRONG_KEY "wrong key" "A node could not decrypt the packets of another." ["timeline.{event}=null"]
-    WRONG_LABEL "wrong label" "A node discarded packets with another cluster label." ["timeline.{event}=null"]
+    LATENCY "high latency" "Packets arrived too late." ["probe_interval*2 probe_timeout*2"]
+    BANDWIDTH "bandwidth limit" "A rate limit delayed or dropped packets." ["gossip_interval*2"]
+    WRONG_KEY "wrong key" "A node could not decrypt the packets of another." []
+    WRONG_LABEL "wrong label" "A node discarded packets with another cluster label." []
     OLD_ADDRESS "old address" "Packets went to an address that the node no longer had." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same", "dead_node_reclaim_time=1s"]
-    REUSED_NAME "reused name" "Two processes, or two addresses, claimed the same node name." ["timeline.{event}.restart.name=new", "timeline.{event}.rolling-restart.name=new", "dead_node_reclaim_time=1s", "timeline.{event}=null"]
-    REUSED_ADDRESS "reused address" "Another process received the traffic for a node's address." ["timeline.{event}=null"]
+    REUSED_NAME "reused name" "Two processes, or two addresses, claimed the same node name." ["timeline.{event}.restart.name=new", "timeline.{event}.rolling-restart.name=new", "dead_node_reclaim_time=1s"]
+    REUSED_ADDRESS "reused address" "Another process received the traffic for a node's address." []
 }
 
 /// A cause with the evidence for it.
@@ -110,38 +110,37 @@ pub(super) fn source(script: Option<Seen<'_, Script>>, otherwise: &str) -> Strin
     script.map_or_else(|| otherwise.to_owned(), |line| format!("`{}`", line.id()))
 }
 
-/// The weight of the evidence for each cause.
-#[derive(Debug, Default)]
-pub(super) struct Votes(Vec<(Blame, f64)>);
-
-impl Votes {
-    /// Adds evidence. A cause keeps the sentence and events of its first vote.
-    pub fn add(&mut self, blame: Option<Blame>, weight: f64) {
-        let Some(blame) = blame.filter(|_| weight > 0.0) else { return };
-        let is_same =
-            |(old, _): &&mut (Blame, f64)| (old.cause, &old.event) == (blame.cause, &blame.event);
-        match self.0.iter_mut().find(is_same) {
-            Some((_, total)) => *total += weight,
-            None => self.0.push((blame, weight)),
+/// Returns the cause that a timeline action stands for, and what it does to packets.
+pub(super) const fn effect(action: &Action) -> (&'static Cause, &'static str) {
+    match action {
+        Action::Block { transport: Some(Transport::Tcp), .. } => {
+            (CLOSED_TCP, "blocked TCP connections")
         }
-    }
-
-    /// Returns the cause with more than half of the weight, or `None` without any evidence. If no
-    /// cause has that much, the result names the two best candidates.
-    pub fn winner(mut self) -> Option<Blame> {
-        self.0.sort_by(|a, b| b.1.total_cmp(&a.1));
-        let total: f64 = self.0.iter().map(|vote| vote.1).sum();
-        let mut ranked = self.0.into_iter();
-        let (first, weight) = ranked.next()?;
-        let Some((second, _)) = ranked.next().filter(|_| 2.0 * weight <= total) else {
-            return Some(first);
-        };
-        let [a, b] = [&first, &second].map(|blame| match &blame.event {
-            Some(event) => format!("{} (`{event}`)", blame.cause.name),
-            None => blame.cause.name.to_owned(),
-        });
-        let sentence = format!("The evidence points to both {a} and {b}");
-        Some(Blame { steps: [first.steps, second.steps].concat(), ..Blame::new(UNCLEAR, sentence) })
+        Action::Block { direction: Direction::To | Direction::From, .. }
+        | Action::Partition { direction: Direction::To | Direction::From, .. } => {
+            (ONE_WAY, "blocked one direction, which includes the packets")
+        }
+        Action::Block { transport: Some(Transport::Udp), .. }
+        | Action::Partition { streams_open: true, .. } => (CLOSED_UDP, "blocked UDP packets"),
+        Action::Block { .. } | Action::Partition { .. } => (PARTITION, "blocked all traffic"),
+        Action::Fault { fault: PathFault::Loss(_) | PathFault::Corrupt(_), .. } => {
+            (PATH_LOSS, "dropped packets")
+        }
+        Action::Fault { fault: PathFault::Bandwidth(_), .. } => {
+            (BANDWIDTH, "throttled the packets")
+        }
+        Action::Fault { .. } => (LATENCY, "delayed the packets"),
+        Action::Pause { .. } => (FROZEN, ""),
+        Action::Slow { .. } => (SLOW, ""),
+        Action::Crash { .. }
+        | Action::Leave { .. }
+        | Action::Restart { .. }
+        | Action::RollingRestart { .. }
+        | Action::RollingReplace { .. } => (STOPPED, ""),
+        Action::Program { fault: ProgramFault::Disk(_), .. } => (consul::DISK, ""),
+        Action::Program { .. } => (consul::BLOCKED_RPC, ""),
+        Action::DiscoveryOutage { .. } => (joins::NO_DISCOVERY, ""),
+        _ => (UNCLEAR, ""),
     }
 }
 
@@ -241,25 +240,7 @@ impl Recording<'_> {
 
     /// Blames a timeline event for what it did to the traffic between two nodes.
     fn network_fault(&self, entry: &Entry, from: Slot, to: Slot, at: Nanos) -> Blame {
-        let (cause, deed) = match &entry.action {
-            Action::Block { transport: Some(Transport::Tcp), .. } => {
-                (CLOSED_TCP, "blocked TCP connections")
-            }
-            Action::Block { direction: Direction::To | Direction::From, .. }
-            | Action::Partition { direction: Direction::To | Direction::From, .. } => {
-                (ONE_WAY, "blocked one direction, which includes the packets")
-            }
-            Action::Block { transport: Some(Transport::Udp), .. }
-            | Action::Partition { streams_open: true, .. } => (CLOSED_UDP, "blocked UDP packets"),
-            Action::Fault { fault: PathFault::Loss(_) | PathFault::Corrupt(_), .. } => {
-                (PATH_LOSS, "dropped packets")
-            }
-            Action::Fault { fault: PathFault::Bandwidth(_), .. } => {
-                (BANDWIDTH, "throttled the packets")
-            }
-            Action::Fault { .. } => (LATENCY, "delayed the packets"),
-            _ => (PARTITION, "blocked all traffic"),
-        };
+        let (cause, deed) = effect(&entry.action);
         let (from, to) = (self.name(from, at), self.name(to, at));
         let sentence = format!("`{}` {deed} from {from} to {to}", entry.id);
         Blame::new(cause, sentence).by(self.script(&entry.id, at))

@@ -13,12 +13,11 @@ use wavetank_sim_core::{
     expectation::Deadline,
     metrics::{self, Topic},
     plan::{Action, Plan, SerfAction, Start},
-    threshold::Aggregate,
 };
 
 use super::{
     Kind, Problem, Step, causes,
-    evidence::{self, Blame, Votes, script_step, source, time},
+    evidence::{self, Blame, script_step, source, time},
     recording::{Datagram, Fate, Gossip, Recording},
     seen::Seen,
     spread::{self, Journey},
@@ -30,14 +29,14 @@ use crate::trace::{
 
 causes! {
     SHORT_SUSPICION "short suspicion timeout" "A suspicion expired before gossip could carry the refutation." ["suspicion_mult*2", "gossip_interval/2"]
-    OLD_LEAVE "old leave message" "A `force-leave`, or the leave of an earlier process, applied to a running node." ["timeline.{event}=null"]
+    OLD_LEAVE "old leave message" "A `force-leave`, or the leave of an earlier process, applied to a running node." []
     LEAVE_RACE "overtaken leave intent" "memberlist's leave message reached a node before Serf's leave intent." ["retransmit_mult*2"]
-    DRIFT "clock drift" "A node's timers ran too fast." ["timeline.{event}=null"]
+    DRIFT "clock drift" "A node's timers ran too fast." []
     NO_RECONNECT "no reconnect" "memberlist has no reconnect loop, so two sides that have declared each other dead stay apart." ["rejoin_all_interval=30s", "cluster.preset=serf-{profile}", "suspicion_mult*4"]
     REAPED "reconnect timeout" "Serf gave up on the failed members before the partition ended." ["reconnect_timeout=24h"]
     RECONNECT_INTERVAL "reconnect interval" "The sides waited for the next attempt to reconnect." ["reconnect_interval/5", "rejoin_all_interval/3", "push_pull_interval/3"]
     SUSPICION "suspicion timeout" "A stopped node stays alive or suspect until probes and the suspicion timeout have run." ["suspicion_mult/2", "probe_interval/2 probe_timeout/2"]
-    FOREIGN "foreign cluster" "Two clusters without different labels or keys came into contact." ["timeline.{event}=null"]
+    FOREIGN "foreign cluster" "Two clusters without different labels or keys came into contact." ["{labels}"]
     CORRECT "none" "The node's view is correct." []
 }
 
@@ -48,7 +47,6 @@ const FALSE_POSITIVE: Kind = Kind {
     metric: &metrics::FALSE_POSITIVES,
     name: "false positive",
     thresholds: &[Topic::FalsePositives, Topic::Convergence, Topic::Flapping],
-    statistic: (None, Aggregate::Count),
     remedies: &["suspicion_mult*2", "suspicion_mult*4", "indirect_checks*2"],
     find: Kind::incidents,
     routine: |_| None,
@@ -59,7 +57,6 @@ const SPLIT: Kind = Kind {
     metric: &metrics::HEAL,
     name: "unhealed partition",
     thresholds: &[Topic::Recovery, Topic::Convergence],
-    statistic: (None, Aggregate::Mean),
     remedies: &[],
     find: |kind, run| splits(kind, run, true),
     routine: |_| None,
@@ -126,7 +123,6 @@ pub(super) const KINDS: &[Kind] = &[
         metric: &metrics::DETECTION_ALL,
         name: "slow failure detection",
         thresholds: &[Topic::Detection],
-        statistic: (None, Aggregate::Mean),
         remedies: &[],
         find: Kind::delays,
         routine: |plan| Some(due(plan)),
@@ -285,7 +281,7 @@ fn failed_probes(
     };
     let since = began.map_or(0, |line| line.time.saturating_sub(spread::due(run.plan)));
     let failed = failed(if failed(since).next().is_some() { since } else { 0 });
-    let mut votes = Votes::default();
+    let mut cause = None;
     for (index, line) in failed.take(PROBES).enumerate() {
         match index {
             0 => {
@@ -295,10 +291,9 @@ fn failed_probes(
             1 | 2 => steps.push(line.step("Confirms the suspicion after its own failed probe")),
             _ => {}
         }
-        // The first probe breaks a tie, because the others only confirm it.
-        votes.add(failed_probe(run, line), if index == 0 { 1.5 } else { 1.0 });
+        cause = cause.or_else(|| failed_probe(run, line));
     }
-    votes.winner()
+    cause
 }
 
 /// Returns the expired suspicion behind a `state` line that says `dead`.

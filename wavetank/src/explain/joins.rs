@@ -1,10 +1,10 @@
 //! Explains failed joins, and runs that end with wrong member lists for no other reported reason.
 
-use wavetank_protocol::swim::StreamKind;
+use wavetank_protocol::{Nanos, swim::StreamKind};
 use wavetank_sim_core::{
+    Slot,
     metrics::{self, Topic},
     plan::Action,
-    threshold::Aggregate,
     watch::StreamStage,
 };
 
@@ -17,15 +17,14 @@ use super::{
 use crate::trace::{Joined, MergeRefused, Script, Stream, Word};
 
 causes! {
-    REFUSED_MERGE "refused merge" "A Consul agent refused a member of another datacenter, or a duplicate node ID." ["timeline.{event}.restart.node_id=new", "timeline.{event}=null"]
-    NO_DISCOVERY "discovery outage" "A node could not look up the addresses of its peers." ["timeline.{event}=null"]
+    REFUSED_MERGE "refused merge" "A Consul agent refused a member of another datacenter, or a duplicate node ID." ["timeline.{event}.restart.node_id=new"]
+    NO_DISCOVERY "discovery outage" "A node could not look up the addresses of its peers." ["cluster.retry_join.discovery=static", "max_join_retries=0"]
 }
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     metric: &metrics::CONVERGENCE,
     name: "unconverged run",
     thresholds: &[Topic::Convergence, Topic::Joins],
-    statistic: (None, Aggregate::Mean),
     remedies: &[],
     find: |kind, run| {
         let is_reported = run.troubles.iter().any(|incident| incident.until.is_none());
@@ -37,14 +36,16 @@ pub(super) const KINDS: &[Kind] = &[Kind {
     explain: unconverged,
 }];
 
+/// Returns the event that makes a node's lookups fail at a time.
+pub(super) fn no_discovery(run: &Recording<'_>, slot: Slot, at: Nanos) -> Option<Blame> {
+    let script = run.script_on(slot, at, |a| matches!(a, Action::DiscoveryOutage { .. }))?;
+    let sentence = format!("`{}` made the lookups of {} fail", script.id(), run.name(slot, at));
+    Some(Blame::new(NO_DISCOVERY, sentence).by(Some(script)))
+}
+
 /// Returns why a join reached no node, given its `joined` line.
 pub(super) fn failed_join(run: &Recording<'_>, joined: Seen<'_, Joined>) -> Option<Blame> {
     let (slot, end) = ((joined.successes == 0).then_some(joined.slot)?, joined.time);
-    let outage = || {
-        let script = run.script_on(slot, end, |a| matches!(a, Action::DiscoveryOutage { .. }))?;
-        let sentence = format!("`{}` made the lookups of {} fail", script.id(), joined.node());
-        Some(Blame::new(NO_DISCOVERY, sentence).by(Some(script)))
-    };
     let dialed = || {
         let mut steps = run.at::<Stream>(slot, 0..=end);
         let dial = steps.rfind(|l| l.what == StreamStage::Dial && l.load == StreamKind::State)?;
@@ -62,7 +63,7 @@ pub(super) fn failed_join(run: &Recording<'_>, joined: Seen<'_, Joined>) -> Opti
             .or_else(|| run.stream_fault(slot, peer, since))?;
         Some(blame.with(dial.step(format!("Tries to join through {}", dial.to.to))))
     };
-    Some(dialed().or_else(outage)?.with(joined.step("Fails to join")))
+    Some(dialed().or_else(|| no_discovery(run, slot, end))?.with(joined.step("Fails to join")))
 }
 
 fn unconverged(run: &Recording<'_>, _: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {

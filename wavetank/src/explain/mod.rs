@@ -2,8 +2,8 @@
 //!
 //! [`problems`] lists the problems in a report, and then its symptoms. [`explain`] replays one run and records
 //! the trace lines and packets around the problem. The module of the problem's product then picks the
-//! chain of events from this recording and names a cause. [`test_remedies`] compares the changes that
-//! the cause suggests with the unchanged scenario, over many seeds.
+//! chain of events from this recording and names a cause. [`Experiments`] rerun the scenario with
+//! changes, to prove what triggers the problem and to test remedies.
 //!
 //! ```
 //! use wavetank::{Scenario, explain};
@@ -25,6 +25,7 @@ mod checks;
 mod consul;
 mod docker;
 mod evidence;
+mod experiments;
 mod gossip;
 mod joins;
 mod recording;
@@ -33,6 +34,7 @@ mod ring;
 mod seen;
 mod spread;
 mod store;
+mod triggers;
 
 use std::{cell::LazyCell, cmp::Reverse};
 
@@ -45,15 +47,15 @@ use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::{
     metrics::{self, ALL_PROBLEMS, Metric, PROBLEMS, Topic},
     plan::Plan,
-    threshold::Aggregate,
 };
 
 use evidence::Blame;
 use recording::Recording;
 
-pub use remedies::test_remedies;
+pub use experiments::{DEFAULT_BUDGET, Experiments};
 pub use wavetank_reports::explanation::{
-    Breakdown, Causes, Explanation, Finding, Message, Problem, Remedies, Remedy, Share, Step,
+    Breakdown, Causes, Explanation, Finding, Message, Problem, Proof, Remedies, Remedy, Share,
+    Step, Trigger, TriggerSet,
 };
 
 /// The kinds and causes of each product. Earlier symptoms rank as worse.
@@ -79,9 +81,9 @@ pub struct Cause {
     pub name: &'static str,
     /// What the cause means, for the documentation.
     pub meaning: &'static str,
-    /// The changes that it suggests. Each is a list of overrides, separated by spaces: `PATH=VALUE`,
-    /// `PATH*FACTOR` or `PATH/DIVISOR`. `{event}` stands for the responsible timeline event,
-    /// `{name}` for the subject's service or lock, and `{profile}` for `lan` in `memberlist-lan`.
+    /// The operator actions that may help. Each is a list of overrides, separated by spaces:
+    /// `PATH=VALUE`, `PATH+TERM`, `PATH*FACTOR` or `PATH/DIVISOR`. `+ACTION` instead adds a timeline
+    /// event for the nodes of the responsible one. `remedies.rs` defines the `{placeholders}`.
     pub remedies: &'static [&'static str],
 }
 
@@ -104,8 +106,6 @@ struct Kind {
     name: &'static str,
     /// The topics whose failed thresholds make this kind rank first.
     thresholds: &'static [Topic],
-    /// The metric by which remedies are evaluated, if it is not `metric`, and its aggregation.
-    statistic: (Option<&'static Metric>, Aggregate),
     /// Changes that may help with any cause, in the syntax of [`Cause::remedies`].
     remedies: &'static [&'static str],
     /// Lists the problems in a run, worst first.
@@ -226,19 +226,21 @@ pub fn concerns(problem: &Problem, metric: &str) -> bool {
 
 /// Lists the cases of a report's [problems](Report::problems) in their order, and then its symptoms.
 pub fn problems(plan: &Plan, report: &Report) -> Vec<Problem> {
-    let symptoms = symptoms(plan, report);
+    let failed: Vec<&str> =
+        report.thresholds.iter().filter(|t| !t.passed).map(|t| t.metric.as_str()).collect();
+    let symptoms = symptoms(plan, report, &failed);
     let problems = report.problems();
-    let mut all: Vec<_> = problems.iter().flat_map(|kind| checks::cases(kind, &symptoms)).collect();
+    let mut all: Vec<_> =
+        problems.iter().flat_map(|kind| checks::cases(kind, &symptoms, &failed)).collect();
     let is_listed = |symptom: &Problem| problems.iter().any(|p| p.metric.name == symptom.metric);
     all.extend(symptoms.into_iter().filter(|symptom| !is_listed(symptom)));
     all
 }
 
 /// Lists all that can be traced in a report: first what is behind a failed threshold, then the rest,
-/// and then routine delays. A delay that is behind a failed threshold is not routine.
-fn symptoms(plan: &Plan, report: &Report) -> Vec<Problem> {
-    let failed: Vec<&str> =
-        report.thresholds.iter().filter(|t| !t.passed).map(|t| t.metric.as_str()).collect();
+/// and then routine delays. A delay that is behind a failed threshold is not routine. Kinds that are
+/// ten times shorter than another one rank after it.
+fn symptoms(plan: &Plan, report: &Report, failed: &[&str]) -> Vec<Problem> {
     let mut all = Vec::new();
     for (index, kind) in Kind::all().enumerate() {
         let has_failed = failed.iter().any(|metric| kind.covers(metric));
@@ -252,7 +254,13 @@ fn symptoms(plan: &Plan, report: &Report) -> Vec<Problem> {
             }
         }
     }
-    all.sort_by_key(|(key, _)| *key);
+    let mut longest = vec![0; Kind::all().count()];
+    for ((.., index, _, _), problem) in all.iter().filter(|(_, problem)| !problem.is_routine) {
+        let length = length(problem).min(plan.duration.saturating_sub(problem.from_ns));
+        longest[*index] = length.max(longest[*index]);
+    }
+    let brief = 1..longest.iter().max().map_or(0, |most| most / 10);
+    all.sort_by_key(|(key, _)| (key.0, key.1, brief.contains(&longest[key.2]), *key));
     all.into_iter().map(|(_, problem)| problem).collect()
 }
 
@@ -269,18 +277,29 @@ pub fn view(seed: u64, node: &str, about: &str, at_ns: Nanos) -> Problem {
 
 /// Replays the run of a problem, and returns its cause and chain of events.
 pub fn explain(scenario: &CheckedScenario, problem: &Problem) -> Explanation {
+    explain_with(scenario, problem, |blame| blame)
+}
+
+/// Like [`explain`], but lets the caller revise the cause.
+fn explain_with(
+    scenario: &CheckedScenario,
+    problem: &Problem,
+    revise: impl FnOnce(Blame) -> Blame,
+) -> Explanation {
     let described = Explanation {
         scenario: scenario.plan.name.clone(),
         problem: problem.clone(),
         ..Explanation::default()
     };
-    let Some(problem) = traced(problem) else {
-        return Explanation { cause: checks::untraced(problem), ..described };
-    };
-    let recording = Recording::new(&scenario.plan, &[problem]);
-    let (kind, mut chain) = (Kind::of(problem), Vec::new());
-    let blame = (kind.explain)(&recording, problem, &mut chain).unwrap_or_else(Blame::unknown);
-    let candidates = remedies::candidates(scenario, kind, problem, &blame);
+    let mut chain = Vec::new();
+    let blame = traced(problem).and_then(|traced| {
+        let recording = Recording::new(&scenario.plan, &[traced]);
+        (Kind::of(traced).explain)(&recording, traced, &mut chain)
+    });
+    let blame = revise(blame.unwrap_or_else(Blame::unknown));
+    let is_described = traced(problem).is_none() && blame.cause == evidence::UNCLEAR;
+    let cause = if is_described { checks::untraced(problem) } else { blame.finding() };
+    let candidates = remedies::candidates(scenario, problem, &blame);
     // The cause's own events come first, so that a long chain loses other ones.
     chain.splice(0..0, blame.steps.iter().cloned());
     let mut unique: Vec<Step> = Vec::new();
@@ -290,7 +309,7 @@ pub fn explain(scenario: &CheckedScenario, problem: &Problem) -> Explanation {
         }
     }
     unique.sort_by_key(|step| (step.time_ns, !step.node.is_empty()));
-    Explanation { cause: blame.finding(), chain: unique, candidates, ..described }
+    Explanation { cause, chain: unique, candidates, ..described }
 }
 
 /// Finds the causes of many problems, which must be in the order of [`problems`]. Each run is replayed

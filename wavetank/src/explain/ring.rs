@@ -9,13 +9,12 @@ use wavetank_sim_core::{
     Slot,
     metrics::{self, Topic},
     plan::{Action, EntryIndex},
-    threshold::Aggregate,
 };
 
 use super::{
     Kind, Problem, Step, causes,
     evidence::{Blame, script_step, source, time},
-    gossip,
+    gossip, joins,
     recording::{Fate, Recording},
     seen::Seen,
     spread::Journey,
@@ -27,18 +26,18 @@ use crate::trace::{
 };
 
 causes! {
-    OFFSET "clock offset" "Wall clocks differed, so fresh heartbeats looked old." ["heartbeat_timeout*4", "timeline.{event}=null"]
+    OFFSET "clock offset" "Wall clocks differed, so fresh heartbeats looked old." ["heartbeat_timeout*4"]
     TIMEOUT "short heartbeat timeout" "`heartbeat_timeout` left no room for one heartbeat period and its gossip." ["heartbeat_timeout*4", "heartbeat_period/4"]
     WRITERS "busy writers" "Connections to unresponsive nodes occupied all of a node's writers, so it dropped gossip." ["max_concurrent_writes*8", "packet_dial_timeout/8"]
-    FAILED_JOIN "failed join" "A new process reached no member when it joined." ["rejoin_all_interval=30s", "max_join_retries=0", "timeline.{event}=null"]
-    NO_FORGET "no auto-forget" "An instance stopped without unregistering, and nothing removes it." ["auto_forget=2m"]
-    NO_UNREGISTER "no unregister" "With `unregister: false`, an instance stays in the ring after a graceful shutdown." ["unregister=true", "auto_forget=2m"]
-    NEW_ID "new instance ID" "A restart registered a new instance and left the old one behind." ["auto_forget=2m", "timeline.{event}.restart.instance_id=same", "timeline.{event}.rolling-restart.instance_id=same"]
-    FUTURE "future heartbeat" "An instance's last heartbeat is later than the clock of the node that should remove it." ["timeline.{event}=null"]
+    FAILED_JOIN "failed join" "A new process reached no member when it joined." ["rejoin_all_interval=30s", "max_join_retries=0"]
+    NO_FORGET "no auto-forget" "An instance stopped without unregistering, and nothing removes it." ["auto_forget={forget_time}", "+forget"]
+    NO_UNREGISTER "no unregister" "With `unregister: false`, an instance stays in the ring after a graceful shutdown." ["unregister=true", "auto_forget={forget_time}"]
+    NEW_ID "new instance ID" "A restart registered a new instance and left the old one behind." ["auto_forget={forget_time}", "timeline.{event}.restart.instance_id=same", "timeline.{event}.rolling-restart.instance_id=same"]
+    FUTURE "future heartbeat" "An instance's last heartbeat is later than the clock of the node that should remove it." []
     FORGET_DELAY "auto-forget delay" "The run ended before `auto_forget` had passed." ["auto_forget/4"]
     CAUTIOUS "cautious forget" "A node forgets nothing while all other instances are overdue." ["cautious_forget=false"]
-    EXPIRED "expired tombstone" "A node that missed a removal brought the instance back after its tombstone had expired." ["left_ingesters_timeout*12", "auto_forget=2m"]
-    INSTANCES_DOWN "instances down" "Too many of a write's replicas were stopped at once." ["auto_forget=1m", "timeline.{event}=null"]
+    EXPIRED "expired tombstone" "A node that missed a removal brought the instance back after its tombstone had expired." ["left_ingesters_timeout*12", "auto_forget={forget_time}"]
+    INSTANCES_DOWN "instances down" "Too many of a write's replicas were stopped at once." ["zone_awareness_enabled=true", "+forget"]
     SMALL_RING "small ring" "The ring had too few instances for its `replication_factor`." []
 }
 
@@ -55,7 +54,6 @@ const UNHEALTHY: Kind = Kind {
     metric: &metrics::RING_UNHEALTHY,
     name: "falsely unhealthy instance",
     thresholds: &[Topic::UnhealthyInstances],
-    statistic: (None, Aggregate::Count),
     remedies: &["heartbeat_timeout*4"],
     find: Kind::incidents,
     routine: |_| None,
@@ -94,7 +92,6 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         metric: &metrics::RING_T100,
         name: "slow ring change",
-        statistic: (None, Aggregate::Mean),
         find: Kind::delays,
         routine: |plan| Some(store::due(plan)),
         ..MISSED
@@ -441,6 +438,7 @@ fn quorum(run: &Recording<'_>, problem: &Problem, steps: &mut Vec<Step>) -> Opti
         );
         let journey = store::journey(run, "the ring", [observer; 2], since..=lost.time)?;
         let unjoined = outage(run, &journey).filter(|blame| blame.cause == FAILED_JOIN);
+        let unjoined = joins::no_discovery(run, observer, lost.time).or(unjoined);
         return Some(unjoined.unwrap_or_else(|| Blame::new(SMALL_RING, sentence)));
     }
     // An instance is unhealthy from the start of its leave, and until its first heartbeat after a restart.

@@ -16,12 +16,11 @@ use wavetank_sim_core::{
     expectation::Deadline,
     metrics::{self, Metric, Topic},
     plan::{Action, Plan},
-    threshold::Aggregate,
 };
 
 use super::{
     Kind, Problem, Step, causes,
-    evidence::{Blame, UNCLEAR, Votes, script_step, source, time},
+    evidence::{Blame, UNCLEAR, script_step, source, time},
     gossip, joins,
     recording::{Datagram, Fate, Gossip, Recording},
 };
@@ -31,8 +30,8 @@ use crate::trace::{
 };
 
 causes! {
-    FULL_QUEUE "full queue" "A node dropped messages because a queue had reached its limit." ["handoff_queue_depth*8", "max_queue_depth*8", "handling_queue*8", "max_broadcasts*8", "timeline.{event}=null"]
-    BACKLOG "gossip queue backlog" "More broadcasts were queued than fit into a round of gossip." ["gossip_interval/2", "gossip_nodes*2", "timeline.{event}=null"]
+    FULL_QUEUE "full queue" "A node dropped messages because a queue had reached its limit." ["handoff_queue_depth*8", "max_queue_depth*8", "handling_queue*8", "max_broadcasts*8"]
+    BACKLOG "gossip queue backlog" "More broadcasts were queued than fit into a round of gossip." ["gossip_interval/2", "gossip_nodes*2"]
     RETRANSMIT_LIMIT "retransmit limit" "All nodes stopped repeating the message before one of them picked the last node." ["retransmit_mult*3", "broadcast_mult*3"]
     NOT_RELAYED "no relaying" "Only the sender gossips the application's messages." ["pass_on=true"]
     PACE "gossip interval" "The message spread as fast as the settings allow." ["gossip_interval/2", "gossip_nodes*2"]
@@ -44,16 +43,7 @@ pub(super) const fn missed(
     thresholds: &'static [Topic],
 ) -> Kind {
     let remedies = &["retransmit_mult*2", "broadcast_mult*2", "push_pull_interval/3"];
-    Kind {
-        metric,
-        name,
-        thresholds,
-        statistic: (None, Aggregate::Count),
-        remedies,
-        find: Kind::incidents,
-        routine: |_| None,
-        explain,
-    }
+    Kind { metric, name, thresholds, remedies, find: Kind::incidents, routine: |_| None, explain }
 }
 
 pub(super) const fn slow(
@@ -61,12 +51,7 @@ pub(super) const fn slow(
     name: &'static str,
     thresholds: &'static [Topic],
 ) -> Kind {
-    Kind {
-        statistic: (None, Aggregate::Mean),
-        find: Kind::delays,
-        routine: |plan| Some(due(plan)),
-        ..missed(metric, name, thresholds)
-    }
+    Kind { find: Kind::delays, routine: |plan| Some(due(plan)), ..missed(metric, name, thresholds) }
 }
 
 /// Returns the retransmit multiplier of an application's queue, and the name of its setting.
@@ -166,7 +151,6 @@ impl Journey<'_> {
             |p: &&Datagram| if is_isolated { p.from == origin } else { p.to == receiver };
         let addressed: Vec<&Datagram> = copies.iter().copied().filter(is_on_path).collect();
         let expected = f64::from(retransmit_limit(self.mult.0, nodes));
-        let mut votes = Votes::default();
         let (sample, weight, content) = if addressed.is_empty() {
             // Other traffic on the path shows how many copies it would lose.
             let other: Vec<&Datagram> = run.packets(period.clone()).filter(is_on_path).collect();
@@ -178,16 +162,20 @@ impl Journey<'_> {
             let is_broken = 2 * addressed.iter().filter(|p| is_bad(p)).count() > addressed.len();
             (addressed.clone(), f64::from(u8::from(is_overdue || is_broken)), noun)
         };
-        for packet in sample.iter().filter(|_| weight > 0.0) {
-            votes.add(run.packet_fault(packet, limit, content), weight);
-        }
-        if !is_isolated {
-            let lost = sample.iter().filter(|p| is_bad(p)).count() as f64 * weight;
-            votes.add(self.backlog(run), expected - lost.max(addressed.len() as f64));
-            let usual = f64::from(retransmit_limit(Config::lan().retransmit_mult, nodes));
-            votes.add(is_overdue.then(|| self.retransmit_limit(run)), usual - expected);
-        }
-        let mut blame = votes.winner()?;
+        // The obstacle is whatever cost the most copies: the network, the queue or the limit.
+        let bad: Vec<_> = sample.iter().filter(|p| is_bad(p)).collect();
+        let lost = bad.len() as f64 * weight;
+        let fault = bad.get(bad.len() / 2).and_then(|p| run.packet_fault(p, limit, content));
+        let usual = f64::from(retransmit_limit(Config::lan().retransmit_mult, nodes));
+        let costs = [
+            (is_overdue.then(|| self.retransmit_limit(run)), usual - expected),
+            (self.backlog(run), expected - lost.max(addressed.len() as f64)),
+            (fault, lost),
+        ];
+        let costs = costs.into_iter().skip(if is_isolated { 2 } else { 0 });
+        let costs =
+            costs.filter_map(|(blame, copies)| Some((blame.filter(|_| copies > 0.0)?, copies)));
+        let (mut blame, _) = costs.max_by(|a, b| a.1.total_cmp(&b.1))?;
         let failed = addressed.iter().filter(|copy| is_bad(copy));
         blame.steps.extend(failed.take(3).map(|copy| run.packet_step(copy, noun)));
         Some(blame)

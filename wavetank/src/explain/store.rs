@@ -12,7 +12,7 @@ use wavetank_sim_core::{
 
 use super::{
     Problem, Step,
-    evidence::{Blame, Votes, script_step, time},
+    evidence::{Blame, script_step, time},
     gossip,
     recording::{Fate, Recording},
     seen::Seen,
@@ -98,12 +98,8 @@ pub(super) fn rejection(
     let is_rejected =
         |fate, to| matches!(fate, Fate::Unreadable(_)) || fate == Fate::Unheard && to == slot;
     let rejected: Vec<_> = own.iter().filter(|p| is_rejected(p.fate, p.to)).collect();
-    let mut votes = Votes::default();
-    for packet in rejected.iter().filter(|_| 2 * rejected.len() >= own.len()).take(SAMPLES as usize)
-    {
-        votes.add(run.packet_fault(packet, Nanos::MAX, "a packet"), 1.0);
-    }
-    votes.winner()
+    let last = rejected.last().filter(|_| 2 * rejected.len() >= own.len())?;
+    run.packet_fault(last, Nanos::MAX, "a packet")
 }
 
 /// Returns the `state` line by which a node lists a member as dead, or has removed it, at a time.

@@ -218,8 +218,8 @@ fn lag(
         1 => slow_sync(all, slot, noticed_at, applied_at),
         2 => {
             let queries = queries(all, resolver);
-            let replica = |at| {
-                let (server, leader) = (queries.server(at)?, all.leader(all.home(resolver), at)?);
+            let outdated = |server, at| {
+                let leader = all.leader(all.home(resolver), at)?;
                 let fault = all
                     .path(leader, server, at)
                     .filter(is_total)
@@ -228,6 +228,10 @@ fn lag(
                     format!("{} answered queries from its outdated catalog", run.name(server, at));
                 Some(fault.leads_to(STALE_SERVER, sentence))
             };
+            // Without a resolver's measurement, any server may have given the answer.
+            let others = || all.of(all.home(resolver)).filter(|_| problem.observers.is_empty());
+            let replica =
+                |at| queries.server(at).into_iter().chain(others()).find_map(|s| outdated(s, at));
             prevailing(applied_at, until, |at| queries.obstacle(at).or_else(|| replica(at)))
         }
         _ => Some(Blame::new(DNS_TTL, format!("The resolver keeps each answer for {}", time(ttl)))),

@@ -14,7 +14,7 @@ use super::{
 use crate::{
     explain::{
         Problem, Step,
-        evidence::{Blame, script_step, time},
+        evidence::{Blame, FROZEN, script_step, time},
         seen::Seen,
     },
     trace::{
@@ -69,6 +69,11 @@ pub(super) fn overlap(
         time(lock.lock_delay)
     );
     Some(match Requests::new(all, holder, Need::Leader, false).during(freed.time, from) {
+        Some(fault) if fault.cause == FROZEN && all.down(holder, from).is_some() => {
+            fault.leads_to(UNAWARE_HOLDER, sentence).so(
+                "Only the agent was paused. If the application freezes too, none of its timers can help",
+            )
+        }
         Some(fault) => fault.leads_to(UNAWARE_HOLDER, sentence),
         None if !lock.watches => Blame::new(UNAWARE_HOLDER, sentence).so(format!(
             "The holder checks only once per `renew_interval` of {}",

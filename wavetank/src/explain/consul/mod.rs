@@ -13,12 +13,11 @@ use wavetank_protocol::{Nanos, time::SECOND};
 use wavetank_sim_core::{
     Slot,
     metrics::{self, Topic},
-    threshold::Aggregate,
 };
 
 use super::{
     Kind, Problem, Step, causes,
-    evidence::{Blame, Votes},
+    evidence::Blame,
     gossip,
     recording::{Recording, node_of},
 };
@@ -26,31 +25,32 @@ use crate::trace::{LeaderStatus, MemberStatus, RaftView, State};
 use servers::Servers;
 
 causes! {
-    CRASHED_LEADER "stopped leader" "The leader stopped, and the followers waited for their election timeouts." ["raft_multiplier/5", "timeline.{event}=null"]
-    FROZEN_LEADER "frozen leader" "The leader froze, and the followers waited for their election timeouts." ["raft_multiplier/5", "timeline.{event}=null"]
-    ISOLATED_LEADER "isolated leader" "The leader could not reach a quorum in time, and stepped down." ["raft_multiplier/5", "raft_multiplier*2", "timeline.{event}=null"]
+    CRASHED_LEADER "stopped leader" "The leader stopped, and the followers waited for their election timeouts." ["raft_multiplier/5"]
+    FROZEN_LEADER "frozen leader" "The leader froze, and the followers waited for their election timeouts." ["raft_multiplier/5"]
+    ISOLATED_LEADER "isolated leader" "The leader could not reach a quorum in time, and stepped down." ["raft_multiplier/5", "raft_multiplier*2"]
     NO_TRANSFER "leave without transfer" "The leader left without handing over to another server." ["cluster.consul.version=1.20.0", "raft_multiplier/5"]
-    HIGHER_TERM "higher term" "A server raised its term while it was isolated, and deposed the leader when it returned." ["pre_vote=true", "raft_multiplier/5", "timeline.{event}=null"]
-    LOST_QUORUM "lost quorum" "No server could reach a majority of the voters." ["timeline.{event}=null"]
-    NON_VOTER "server without a vote" "The quorum was lost while a running server was a non-voter or had been removed." ["cleanup_dead_servers=false", "server_stabilization_time/5", "timeline.{event}.rolling-restart.wait=healthy", "timeline.{event}=null"]
-    NO_PEERS "no Raft peers" "Before Consul 0.7, a server that is left alone never campaigns." ["cluster.consul.version=1.20.0", "timeline.{event}=null"]
+    HIGHER_TERM "higher term" "A server raised its term while it was isolated or leaving, and deposed the leader." ["leave_drain_time=0s", "pre_vote=true"]
+    LOST_QUORUM "lost quorum" "No server could reach a majority of the voters." ["servers+2 cluster.nodes+2", "timeline.{event}.rolling-restart.wait=healthy"]
+    NON_VOTER "server without a vote" "The quorum was lost while a running server was a non-voter or had been removed." ["min_quorum={servers}", "cleanup_dead_servers=false", "server_stabilization_time/5", "timeline.{event}.rolling-restart.wait=healthy"]
+    NO_PEERS "no Raft peers" "Before Consul 0.7, a server never campaigns if it is left alone or has cleared its peer list by leaving." ["cluster.consul.version=1.20.0"]
     NEW_ADDRESSES "new server addresses" "Raft dialed the addresses that the servers had before a restart." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same"]
-    WIPED "wiped data" "Servers restarted without their Raft state." ["timeline.{event}=null"]
+    WIPED "wiped data" "Servers restarted without their Raft state." []
     BOOTSTRAP "bootstrap" "A new cluster waited for `bootstrap_expect` servers and its first election." ["raft_multiplier/5"]
-    DISK "stuck disk" "A frozen or slow disk held up Raft's writes." ["timeline.{event}=null"]
-    GOSSIP_FAILED_LEADER "leader failed in gossip" "Followers do not forward requests to a leader that gossip has marked as failed." ["timeline.{event}=null"]
-    BLOCKED_RPC "blocked RPC port" "A firewall blocked the servers' RPC port while gossip worked." ["timeline.{event}=null"]
-    HANGING_RPC "hanging RPC" "A call to a silent server hung until the server returned or a keep-alive failed." ["timeline.{event}.crash.kind=process", "timeline.{event}=null"]
-    ISOLATED_CLIENT "isolated client" "A client could not reach any server." ["timeline.{event}=null"]
-    NO_SERVERS "no known servers" "A client's gossip pool had no live server." ["timeline.{event}.restart.address=same", "dead_node_reclaim_time=1s", "timeline.{event}=null"]
+    SELF_ELECTED "several bootstrap servers" "With `bootstrap_expect: 1`, each server formed its own cluster." ["bootstrap_expect={servers}"]
+    DISK "stuck disk" "A frozen or slow disk held up Raft's writes." []
+    GOSSIP_FAILED_LEADER "leader failed in gossip" "Followers do not forward requests to a leader that gossip has marked as failed." []
+    BLOCKED_RPC "blocked RPC port" "A firewall blocked the servers' RPC port while gossip worked." []
+    HANGING_RPC "hanging RPC" "A call to a silent server hung until the server returned or a keep-alive failed." []
+    ISOLATED_CLIENT "isolated client" "A client could not reach any server." []
+    NO_SERVERS "no known servers" "A client's gossip pool had no live server." ["timeline.{event}.restart.address=same", "dead_node_reclaim_time=1s"]
     CHECK_INTERVAL "check interval" "A change of a service waited for its next check." ["services.{name}.check.interval/5", "services.{name}.check.ttl/2", "services.{name}.check.failures_before_critical/4"]
     CHECK_TIMEOUT "check timeout" "A check waited for a hung service." ["services.{name}.check.timeout/5", "services.{name}.check.interval/5"]
     NO_CHECK "no health check" "A service without a check stays in DNS while its agent runs." ["services.{name}.check.interval=10s"]
     GOSSIP_DETECTION "gossip detection" "The catalog waited for gossip to notice that a node had failed or returned." ["probe_interval/2 probe_timeout/2", "suspicion_mult/2"]
-    FAILED_PUSH "failed push" "An agent does not retry a failed catalog update until its next full sync." ["timeline.{event}=null"]
-    STALE_SERVER "stale server" "The server that answered queries no longer received the leader's log." ["dns.allow_stale=false", "timeline.{event}=null"]
+    FAILED_PUSH "failed push" "An agent does not retry a failed catalog update until its next full sync." []
+    STALE_SERVER "stale server" "The server that answered queries no longer received the leader's log." ["dns.allow_stale=false"]
     DNS_TTL "DNS TTL" "A resolver cached the old answer." ["services.{name}.dns_ttl/5", "dns.ttl/5", "dns.interval/5"]
-    UNAWARE_HOLDER "unaware holder" "Consul freed a lock, and its holder did not find out before a rival acquired it." ["locks.{name}.renew_timeout=15s", "locks.{name}.lock_delay=1m", "timeline.{event}=null"]
+    UNAWARE_HOLDER "unaware holder" "Consul freed a lock, and its holder did not find out before a rival acquired it." ["locks.{name}.renew_timeout=15s", "locks.{name}.lock_delay=1m"]
     SESSION_TTL "session TTL" "A lock stayed with a failed holder until twice its session's TTL had passed." ["locks.{name}.ttl=10s", "locks.{name}.serf_health=true"]
     LOCK_DELAY "lock-delay" "A freed lock could not be acquired during its `lock_delay`." ["locks.{name}.lock_delay/5"]
     LOCK_RETRY "lock retry" "A free lock waited for a contender's next attempt." ["locks.{name}.retry_interval/5", "locks.{name}.restart_delay/5"]
@@ -70,7 +70,6 @@ const OVERLAP: Kind = Kind {
     metric: &metrics::LOCKS_OVERLAPS,
     name: "doubly held lock",
     thresholds: &[Topic::TwoHolders],
-    statistic: (None, Aggregate::Count),
     remedies: &[],
     find: Kind::incidents,
     routine: |_| None,
@@ -81,7 +80,6 @@ const STALE: Kind = Kind {
     metric: &metrics::DNS_STALE_TIME,
     name: "stale DNS answer",
     thresholds: &[Topic::DnsStaleness, Topic::MissedDnsChanges],
-    statistic: (None, Aggregate::Mean),
     remedies: &[],
     find: Kind::periods,
     routine: |plan| {
@@ -115,6 +113,13 @@ pub(super) const KINDS: &[Kind] = &[
         thresholds: &[Topic::DownClients],
         remedies: &["heartbeat_grace*6"],
         explain: with_servers!(requests::client_down),
+        ..OVERLAP
+    },
+    Kind {
+        metric: &metrics::LEADERS_CHECK,
+        name: "split brain",
+        thresholds: &[Topic::RaftSafety],
+        explain: with_servers!(servers::split_brain),
         ..OVERLAP
     },
     STALE,
@@ -152,7 +157,6 @@ pub(super) const KINDS: &[Kind] = &[
         metric: &metrics::LEADER_ELECTION_TIME,
         name: "leaderless period",
         thresholds: &[Topic::Leadership],
-        statistic: (Some(&metrics::LEADER_DOWNTIME), Aggregate::Mean),
         // The followers' timers, and then one more term.
         routine: |plan| {
             let raft = plan.cluster.servers.as_ref()?.config.raft;
@@ -187,16 +191,11 @@ fn moments(from: Nanos, until: Nanos) -> impl Iterator<Item = Nanos> {
     (0..MOMENTS).map(move |i| from + until.saturating_sub(from) / (2 * MOMENTS) * (2 * i + 1))
 }
 
-/// Returns the obstacle that was present for most of the moments that had any. One that was
-/// present for less than a third of the period does not explain it.
+/// Returns the obstacle in the middle of the moments that had any. Obstacles that were present for
+/// less than a third of the period do not explain it.
 fn prevailing(from: Nanos, until: Nanos, at: impl Fn(Nanos) -> Option<Blame>) -> Option<Blame> {
-    let mut votes = Votes::default();
-    let found: Vec<Blame> = moments(from, until).filter_map(at).collect();
-    (3 * found.len() as u64 >= MOMENTS).then_some(())?;
-    for blame in found {
-        votes.add(Some(blame), 1.0);
-    }
-    votes.winner()
+    let mut found: Vec<Blame> = moments(from, until).filter_map(at).collect();
+    (3 * found.len() as u64 >= MOMENTS).then(|| found.swap_remove(found.len() / 2))
 }
 
 /// Returns the index of the longest stage.

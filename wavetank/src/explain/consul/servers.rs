@@ -9,14 +9,14 @@ use wavetank_sim_core::{
 
 use super::{
     BLOCKED_RPC, BOOTSTRAP, CRASHED_LEADER, DISK, FROZEN_LEADER, HIGHER_TERM, ISOLATED_LEADER,
-    LOST_QUORUM, NEW_ADDRESSES, NO_PEERS, NO_TRANSFER, NON_VOTER, WIPED, is_about, moments,
-    prevailing,
+    LOST_QUORUM, NEW_ADDRESSES, NO_PEERS, NO_TRANSFER, NON_VOTER, SELF_ELECTED, WIPED, is_about,
+    moments, prevailing,
     requests::{Need, Requests},
 };
 use crate::{
     explain::{
         Problem, Step,
-        evidence::{self, Blame, Votes, source, time},
+        evidence::{self, Blame, source, time},
         recording::Recording,
         seen::Seen,
     },
@@ -174,9 +174,18 @@ impl<'r> Servers<'r> {
         let run = self.run;
         let running = self.of(home).filter(|slot| self.down(*slot, at).is_none());
         let views: Vec<_> = running.filter_map(|slot| self.view(slot, at)).collect();
+        let last_change =
+            |slot| run.lines::<RaftConfiguration>(0..=at).rfind(|l| is_about(run, &l.about, slot));
         let ballots = views.iter().filter_map(|view| {
             let voters = self.listed(&view.voters);
-            voters.contains(&view.slot).then_some(())?;
+            // A server that was removed while it was down still lists itself as a voter.
+            let change = last_change(view.slot).filter(|line| line.slot != view.slot);
+            let is_removed = change.is_some_and(|line| matches!(line.command, Change::Remove(_)));
+            let is_unknown = |other: &Seen<'_, RaftView>| {
+                !other.voters.0.is_empty() && !self.listed(&other.voters).contains(&view.slot)
+            };
+            (voters.contains(&view.slot) && !(is_removed && views.iter().any(is_unknown)))
+                .then_some(())?;
             let missing: Vec<Blame> =
                 voters.iter().filter_map(|v| self.vote(*view, *v, at)).collect();
             Some((*view, voters, missing))
@@ -214,9 +223,7 @@ impl<'r> Servers<'r> {
             return Some(blame.leads_to(LOST_QUORUM, summary));
         };
         let name = run.name(spare, at);
-        let change =
-            run.lines::<RaftConfiguration>(0..=at).rfind(|l| is_about(run, &l.about, spare));
-        let step = change.map(|line| match line.command {
+        let step = last_change(spare).map(|line| match line.command {
             Change::Remove(_) => line.step(format!("Removes {name} from the Raft configuration")),
             _ => line.step(format!("Adds {name} as a non-voter")),
         });
@@ -238,6 +245,14 @@ impl<'r> Servers<'r> {
             return Some(
                 Blame::new(WIPED, sentence).by(Some(script)).with(view.step("Knows no voters")),
             );
+        }
+        let left = empty.clone().filter_map(|view| Some((view, self.leaving(view.slot, 0, at)?)));
+        let last = left.max_by_key(|(_, blame)| blame.steps.last().map(|step| step.time_ns));
+        if let Some((_, blame)) = last.filter(|_| self.settings.config.raft.needs_peers) {
+            let sentence =
+                "Each server cleared its peer list when it left, and never campaigns without peers";
+            let steps = empty.take(3).map(|view| view.step("Has no Raft peers"));
+            return Some(blame.leads_to(NO_PEERS, sentence).and(steps));
         }
         if self.leaders[usize::from(home)].iter().any(|change| change.0 <= at && change.1.is_some())
         {
@@ -278,17 +293,17 @@ impl<'r> Servers<'r> {
         }
         let mut expiries = run.at::<LeaseExpired>(old, at..=until);
         if let Some(expired) = expiries.find(|line| line.contact_ns <= at) {
-            let (mut votes, late) = (Votes::default(), expired.time.saturating_sub(1));
+            let late = expired.time.saturating_sub(1);
             let voters = self.listed(&self.view(old, late)?.voters);
-            for voter in voters.into_iter().filter(|voter| *voter != old) {
+            let faults = voters.into_iter().filter(|voter| *voter != old).filter_map(|voter| {
                 // A voter that was already missing did not break the quorum.
-                let is_old = self.call(old, voter, at.saturating_sub(raft.leader_lease_timeout));
-                let weight = if is_old.is_some_and(|fault| is_total(&fault)) { 0.1 } else { 1.0 };
-                votes.add(self.call(old, voter, late), weight);
-            }
-            let fault = votes.winner().or_else(|| run.node_fault(old, at..=late))?;
+                let before = self.call(old, voter, at.saturating_sub(raft.leader_lease_timeout));
+                Some((before.is_some_and(|fault| is_total(&fault)), self.call(old, voter, late)?))
+            });
+            let fault = faults.min_by_key(|(is_old, fault)| (!is_total(fault), *is_old));
+            let fault = fault.map(|found| found.1).or_else(|| run.node_fault(old, at..=late))?;
             let cause = match fault.cause {
-                cause if [BLOCKED_RPC, evidence::UNCLEAR].contains(&cause) => cause,
+                cause if cause == BLOCKED_RPC => cause,
                 cause if [evidence::STOPPED, evidence::FROZEN].contains(&cause) => LOST_QUORUM,
                 _ => ISOLATED_LEADER,
             };
@@ -310,7 +325,10 @@ impl<'r> Servers<'r> {
         let mut campaigns = run.at::<RaftRole>(slot, followed.map_or(0, |view| view.time)..=at);
         let first = campaigns.find(|line| line.role == Role::Candidate).unwrap_or(rival);
         let silence = first.time.saturating_sub(raft.heartbeat_timeout);
-        let fault = prevailing(silence, first.time, |at| self.call(old, slot, at));
+        let leave = self.leaving(slot, run.born(slot, first.time).unwrap_or(0), first.time);
+        let fault = leave
+            .map(|leave| leave.so("Raft kept running during the leave"))
+            .or_else(|| prevailing(silence, first.time, |at| self.call(old, slot, at)));
         let (node, term) = (rival.node(), rival.term);
         let sentence =
             format!("{node} campaigned up to term {term}, and then deposed the leader {name}");
@@ -349,7 +367,11 @@ impl<'r> Servers<'r> {
             None => Some(Blame::new(BOOTSTRAP, "The new cluster waited for its first election")),
         };
         let is_blocked = 3 * blocked as u64 > super::MOMENTS;
-        let blame = if is_blocked { quorum() } else { trigger().or_else(quorum) };
+        // If no leader ever returns, the cause is what still prevents an election at the end.
+        let lasting = (until == run.plan.duration).then(|| self.no_quorum(home, until - 1));
+        let blame = lasting
+            .flatten()
+            .or_else(|| if is_blocked { quorum() } else { trigger().or_else(quorum) });
         let is_local = |slot| self.home(slot) == home;
         let roles = |role| {
             run.lines::<RaftRole>(from..=until).filter(move |l| is_local(l.slot) && l.role == role)
@@ -380,4 +402,12 @@ pub(super) fn election(all: &Servers<'_>, problem: &Problem, _: &mut Vec<Step>) 
         |home| Requests::new(all, all.leader(home, last)?, Need::Commit, true).commit(last);
     all.leaderless(homes.clone().min_by_key(distance)?, last)
         .or_else(|| homes.clone().find_map(stalled))
+}
+
+/// Explains why a datacenter has several leaders.
+pub(super) fn split_brain(all: &Servers<'_>, _: &Problem, steps: &mut Vec<Step>) -> Option<Blame> {
+    let elected = all.run.lines::<RaftRole>(0..=all.run.end).filter(|l| l.role == Role::Leader);
+    steps.extend(elected.map(|line| line.step(format!("Becomes leader in term {}", line.term))));
+    let sentence = "With `bootstrap_expect: 1` on several servers, each one elected itself";
+    (all.settings.bootstrap_expect == Some(1)).then(|| Blame::new(SELF_ELECTED, sentence))
 }

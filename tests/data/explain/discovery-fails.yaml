@@ -1,0 +1,7 @@
+version: 1
+name: discovery-fails
+seeds: 2
+duration: 10m
+cluster: {preset: dskit, nodes: 3, start: joining, retry_join: {nodes: all, discovery: dns}}
+timeline:
+  - {at: 0s, discovery-outage: all}

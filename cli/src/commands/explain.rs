@@ -66,7 +66,7 @@ pub struct Args {
     #[arg(long, value_name = "TIME", value_parser = args::time)]
     budget: Option<Nanos>,
     /// Number of fresh seeds on which each remedy is tested (at least 8), or 0 to skip the remedies
-    /// [default: as many as the triggers needed]
+    /// [default: 8 or more, depending on how rare the problem is]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(..=100_000))]
     remedy_seeds: Option<u32>,
     /// Output format

@@ -164,7 +164,7 @@ pub struct Remedies {
     pub changes: Vec<Remedy>,
     /// The number of candidates that did not help or caused another problem.
     pub rejected: usize,
-    /// The number of candidates for which the budget did not suffice.
+    /// The number of candidates for which the budget or the seeds did not suffice.
     pub untested: usize,
 }
 

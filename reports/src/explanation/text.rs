@@ -122,7 +122,7 @@ impl Proof {
         page.heading(&format!("Triggers{}", if runs > 0 { &sample } else { "" }));
         for (index, set) in self.sets.iter().enumerate() {
             let title = match (set.triggers.len(), self.sets.len(), index) {
-                (0, ..) => "None. This also happens without events and with default settings.",
+                (0, ..) => "None among the events and the network and cluster settings.",
                 (1, 1, _) => "",
                 (1, _, 0) => "Either",
                 (1, ..) => "Or",
@@ -183,7 +183,10 @@ impl Remedies {
         }
         let note = match (self.untested, self.rejected) {
             (1.., _) => {
-                format!("Not tested: {} (raise `--budget`).", plural(self.untested, "change"))
+                format!(
+                    "Not tested: {}. Raise `--budget` or `--remedy-seeds`.",
+                    plural(self.untested, "change")
+                )
             }
             _ if !self.changes.is_empty() => String::new(),
             (_, 0) => "Wavetank knows no setting or procedure that prevents this.".to_owned(),

@@ -14,7 +14,7 @@ use wavetank_sim_core::plan::{Action, Picks, Plan, When};
 use super::{Kind, Problem};
 use crate::{
     Error, Options, Scenario,
-    conditions::Halt,
+    conditions::{Halt, MIN_SEEDS},
     run::{FinishedRun, run_batch},
 };
 
@@ -24,7 +24,7 @@ pub const DEFAULT_BUDGET: Nanos = 20 * SECOND;
 const EFFECT_TIME: Nanos = 250;
 /// The typical CPU time per simulated second of a server, whose Raft traffic has no effects.
 const SERVER_TIME: Nanos = 15_000;
-/// The number of runs with the problem that experiments start from.
+/// The number of runs with the problem that experiments start from, unless every run has it.
 const HITS: usize = 12;
 /// The most seeds that may be needed to find them.
 const MAX_SEEDS: usize = 16 * HITS;
@@ -144,7 +144,7 @@ pub struct Experiments<'a> {
     pub(super) budget: Nanos,
     /// The part of the budget that may be spent so far.
     pub(super) limit: Nanos,
-    spent: Nanos,
+    pub(super) spent: Nanos,
     versions: Vec<Version>,
     /// The picks in each of the original's runs.
     picks: Vec<Picks>,
@@ -191,7 +191,7 @@ impl<'a> Experiments<'a> {
             target: Target { problem: wanted.clone(), ..Target::default() },
             versions: vec![original],
             picks: Vec::new(),
-            seeds: HITS,
+            seeds: MIN_SEEDS,
             limit: budget / 2,
             spent: 0,
             scenario,
@@ -211,7 +211,10 @@ impl<'a> Experiments<'a> {
             self.target.fit(&runs[0], &runs[1..]);
             let hits = runs[1..].iter().filter(|run| self.target.occurs_in(run)).count();
             // Each later experiment costs as much as all runs so far.
-            if hits >= HITS || self.seeds >= MAX_SEEDS || 12 * self.spent > self.limit {
+            if hits >= HITS.min(self.seeds)
+                || self.seeds >= MAX_SEEDS
+                || 12 * self.spent > self.limit
+            {
                 return Ok(hits);
             }
             self.seeds = (self.seeds * HITS / hits.max(HITS / 2)).max(self.seeds + 4);

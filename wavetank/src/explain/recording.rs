@@ -336,6 +336,8 @@ impl Recorder<'_> {
                 Raft(raft::Event::Committed(_)) | WriteStarted | WriteEnded(Ok(())),
                 _,
             )) => context.now >= self.from,
+            // This is what remains of an event that an experiment has removed.
+            Event::Script { action: "await-join", .. } => false,
             Event::Program(_)
             | Event::Process { .. }
             | Event::LeaveCalled

@@ -167,7 +167,9 @@ impl Experiments<'_> {
     /// Returns an error if threads cannot be started or the memory limit is exceeded.
     pub fn remedies(&mut self, found: &Explanation, seeds: Option<u32>) -> Result<Remedies, Error> {
         self.limit = self.budget;
-        let seeds = seeds.map_or(self.seeds, |seeds| (seeds as usize).max(MIN_SEEDS));
+        // More seeds reveal smaller effects, if they are cheap.
+        let usual = self.seeds.max(if 8 * self.spent < self.budget { 2 * MIN_SEEDS } else { 0 });
+        let seeds = seeds.map_or(usual, |seeds| (seeds as usize).max(MIN_SEEDS));
         let mut all = Remedies { seeds, ..Remedies::default() };
         let overrides = found.candidates.iter().map(|settings| (settings.clone(), None));
         let commands = commands(found).into_iter().map(|event| (Vec::new(), Some(event)));
@@ -214,21 +216,27 @@ impl Experiments<'_> {
         seeds: usize,
         remedy: &mut Remedy,
     ) -> Result<bool, Halt> {
+        let problem = self.target.problem.clone();
+        let before = totals(&problem, self.runs(Trial::ORIGINAL, seeds)?);
+        if before.iter().filter(|size| **size > 0.0).count() < MIN_SEEDS {
+            // No effect could be significant.
+            return Err(Halt::Stopped);
+        }
         let trials = [Trial::ORIGINAL, self.trial(changed, false)];
         let runs = [self.runs(trials[0], seeds)?.to_vec(), self.runs(trials[1], seeds)?.to_vec()];
         let sizes = |problem: &Problem| runs.each_ref().map(|runs| totals(problem, runs));
         let remainder = |[a, b]: &[Vec<f64>; 2]| b.iter().sum::<f64>() / a.iter().sum::<f64>();
-        let own = sizes(&self.target.problem);
+        let own = sizes(&problem);
         remedy.runs = own.each_ref().map(|all| all.iter().filter(|size| **size > 0.0).count());
         remedy.remainder = remainder(&own);
         // Longer timers also extend deadlines, which hides a problem without changing its symptom.
-        let symptom = self.target.problem.check.as_ref().and_then(|check| check.symptom.as_deref());
+        let symptom = problem.check.as_ref().and_then(|check| check.symptom.as_deref());
         let is_hidden = symptom.is_some_and(|symptom| remainder(&sizes(symptom)) >= 1.0);
         let [before, after] = runs.each_ref().map(|runs| {
             runs.iter().flat_map(|run| run.expectations.values()).map(|t| t.pending).sum::<u64>()
         });
-        let count = runs[0].iter().map(|run| cases(&self.target.problem, run).len() as u64).sum();
-        let is_postponed = Kind::of(&self.target.problem).metric.counts_missed_messages()
+        let count = runs[0].iter().map(|run| cases(&problem, run).len() as u64).sum();
+        let is_postponed = Kind::of(&problem).metric.counts_missed_messages()
             && 2 * after.saturating_sub(before) >= count;
         let is_rarer = remedy.runs[1] <= remedy.runs[0];
         let is_smaller = remedy.remainder <= REMAINDER && is_lower(&own[0], &own[1]);

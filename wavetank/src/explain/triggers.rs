@@ -74,15 +74,17 @@ struct Reduced {
 
 /// Returns the path of the setting or option that a resolved key belongs to, if it can be reset.
 fn resettable(key: &str) -> Option<String> {
-    let parts: Vec<&str> = key.split(['.', '[']).collect();
+    let parts: Vec<&str> = key.split('.').collect();
     let length = match parts[..] {
+        ["network", _, "between" | "from" | "to" | "within", ..] => return None,
+        ["network", link, _, ..] if link.starts_with("links[") => 3,
         ["network", ..] => 2,
         ["cluster", "config" | "consul" | "nomad", key, ..] if !STRUCTURE.contains(&key) => 3,
         ["cluster", "groups", _, "config", _, ..] => 5,
         ["timeline", _, _, key] if OPTIONS.contains(&key) || ACCIDENTS.contains(&key) => 4,
         _ => return None,
     };
-    Some(parts.get(..length)?.join("."))
+    Some(parts[..length].join("."))
 }
 
 impl<'s, 'a> Search<'s, 'a> {
@@ -268,10 +270,11 @@ impl<'s, 'a> Search<'s, 'a> {
         let fallback = set.triggers.iter().rev().find_map(|(index, trigger)| {
             let factor = &self.factors[*index];
             let entry = factor.event.map(|index| &checked.plan.timeline[index]);
-            let cause = match (entry, trigger.path.as_str()) {
+            let cause = match (entry, trigger.path.rsplit('.').next()?) {
                 (Some(entry), _) => evidence::effect(&entry.action).0,
-                (None, "network.loss") => evidence::LOSS,
-                (None, "network.latency") => evidence::LATENCY,
+                (None, "loss" | "corrupt") => evidence::LOSS,
+                (None, "latency") => evidence::LATENCY,
+                (None, "bandwidth") => evidence::BANDWIDTH,
                 (None, _) => UNCLEAR,
             };
             let name = entry.map_or(&trigger.path, |entry| &entry.id);

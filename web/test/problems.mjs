@@ -12,7 +12,7 @@ seeds: 4
 duration: 40s
 cluster: {preset: memberlist-lan, nodes: 8} # a comment
 timeline:
-  - {at: 2s, for: 20s, id: gc, pause: node-3}
+  - {at: 2s, for: 12s, id: gc, pause: node-3}
   - {at: 30s, id: tags, update: node-1}
 `;
 
@@ -61,12 +61,12 @@ export default async function problems(open) {
     await explained();
     const updates = await page.evaluate("+document.documentElement.dataset.updates");
     // The second click selects a problem of the old scenario while the new one runs.
-    await page.evaluate(`document.querySelector("[aria-label$='timeline.gc=null']").click(); document.querySelector("#problems li button").click()`);
+    await page.evaluate(`document.querySelector("[aria-label$='suspicion_mult=16']").click(); document.querySelector("#problems li button").click()`);
     check(`${what}: a change closes the explanation`, await isClosed());
     await page.until(`+document.documentElement.dataset.updates > ${updates}`);
     const [scenario] = await texts("#scenario pre");
-    check(`${what}: removing the fault changes only its line`, scenario === SCENARIO.replace(/.*id: gc.*\n/, ""), scenario.length);
-    check(`${what}: the scorecard compares the change`, (await texts("#scorecard thead th")).join() === "previous,timeline.gc=null");
+    check(`${what}: the change keeps the comment`, /suspicion_mult: 16.*# a comment/.test(scenario), scenario.length);
+    check(`${what}: the scorecard compares the change`, (await texts("#scorecard thead th")).join() === "previous,suspicion_mult=16");
     check(`${what}: the false positives are gone`, !/false positive/.test((await texts("#problems li button")).join()));
     await page.close();
   }

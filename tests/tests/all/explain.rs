@@ -229,6 +229,16 @@ fn an_event_keeps_its_nodes_when_another_one_is_removed() {
     assert_eq!(confirmed(&found), "victim");
 }
 
+#[test]
+fn one_of_several_links_is_the_trigger() {
+    let links =
+        "links: [{between: [node-0, node-1], latency: 2ms}, {between: [node-3, all], loss: 100%}]";
+    let scenario = Scenario::parse(&common::text("nodes: 6", links, "2m", &[""; 0])).unwrap();
+    let problem = first_problem(&scenario).unwrap();
+    let found = experiments(&scenario, &problem, DEFAULT_BUDGET).explain().unwrap();
+    assert_eq!((&*confirmed(&found), found.cause.name), ("links[1]", "packet loss"));
+}
+
 /// Adds a harmless fault to random scenarios that have a problem. `make causes` runs this test.
 #[test]
 #[ignore = "takes minutes"]
@@ -246,9 +256,9 @@ fn a_harmless_fault_is_not_confirmed_as_a_cause() {
             let text = edit::add_entry(&generate(&campaign, number).file(), &event).ok()?;
             let scenario = Scenario::parse(&text).unwrap();
             let problem = first_problem(&scenario).filter(|problem| !problem.is_symptom)?;
-            Some(experiments(&scenario, &problem, DEFAULT_BUDGET).explain().unwrap())
+            Some((experiments(&scenario, &problem, DEFAULT_BUDGET).explain().unwrap(), text))
         });
-        let found = found.unwrap();
+        let (found, text) = found.unwrap();
         let proof = found.proof.as_ref().unwrap();
         let is_blamed = confirmed(&found).contains("noise")
             || proof.is_confirmed() && found.cause.event.as_deref() == Some("noise");
@@ -257,7 +267,7 @@ fn a_harmless_fault_is_not_confirmed_as_a_cause() {
         let doubt = if proof.is_confirmed() { "" } else { " (unconfirmed)" };
         println!("{case}: {kind}: {cause}{doubt}: {} {:?}", confirmed(&found), proof.reproduced);
         if is_blamed || is_unclear {
-            println!("{}", found.text(100, false));
+            println!("{text}\n{}", found.text(100, false));
         }
         [is_blamed, is_unclear, !proof.is_confirmed()]
     };

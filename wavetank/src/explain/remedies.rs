@@ -277,7 +277,9 @@ impl Experiments<'_> {
                     return Ok(false);
                 }
                 let rank = (is_problem(&effect), effect.change.factor());
-                if rank > worst && (is_clear || is_harm) {
+                // A single case of a problem would hide the costs that are certain.
+                let is_repeated = effect.change.events.is_some_and(|[a, b]| b > a + 1);
+                if rank > worst && (is_clear || is_harm && is_repeated) {
                     let doubt = if is_clear { "" } else { "possibly " };
                     let cost = format!("{doubt}{} {}", effect.change.describe(), condition.phrase);
                     (worst, one.remedy.cost) = (rank, Some(cost));

@@ -76,8 +76,6 @@ struct Reduced {
 fn resettable(key: &str) -> Option<String> {
     let parts: Vec<&str> = key.split('.').collect();
     let length = match parts[..] {
-        ["network", _, "between" | "from" | "to" | "within", ..] => return None,
-        ["network", link, _, ..] if link.starts_with("links[") => 3,
         ["network", ..] => 2,
         ["cluster", "config" | "consul" | "nomad", key, ..] if !STRUCTURE.contains(&key) => 3,
         ["cluster", "groups", _, "config", _, ..] => 5,
@@ -118,8 +116,15 @@ impl<'s, 'a> Search<'s, 'a> {
         paths.retain(|path| plan.timeline.len() <= 100 || !path.starts_with("timeline."));
         for path in paths {
             if lab.scenario.clone().set(&path, "null").check().is_ok_and(|new| new.plan != *plan) {
-                let value = settings.iter().find(|(key, _)| *key == path);
-                let value = value.map(|(_, value)| value.replace('"', "")).unwrap_or_default();
+                // A link or a map is shown with its keys.
+                let parts = settings.iter().filter_map(|(key, value)| {
+                    match key.strip_prefix(&path)?.strip_prefix('.') {
+                        Some(key) => Some(format!("{key}: {value}")),
+                        None => (*key == path).then(|| value.clone()),
+                    }
+                });
+                let value = parts.collect::<Vec<_>>().join(", ").replace('"', "");
+                let value = if value.contains(": ") { format!("{{{value}}}") } else { value };
                 let stage =
                     if path.starts_with("network.") { Stage::Faults } else { Stage::Settings };
                 let trigger = Trigger { path, value, ..Trigger::default() };
@@ -133,7 +138,8 @@ impl<'s, 'a> Search<'s, 'a> {
     /// one that does nothing, so that the others keep their random numbers and references.
     fn without(&self, removed: &Set) -> Option<CheckedScenario> {
         let removed = || removed.iter().map(|index| &self.factors[*index]);
-        let resets = removed().filter(|factor| factor.event.is_none());
+        // Removing a link changes the indices of the later ones.
+        let resets = removed().rev().filter(|factor| factor.event.is_none());
         let scenario = self.lab.scenario.clone();
         let mut checked =
             resets.fold(scenario, |s, f| s.set(&f.trigger.path, "null")).check().ok()?;
@@ -238,6 +244,9 @@ impl<'s, 'a> Search<'s, 'a> {
         'sets: loop {
             let found = self.minimize(&excluded)?;
             let members: Vec<usize> = found.triggers.iter().map(|(index, _)| *index).collect();
+            // By chance, an earlier set can have a trigger too many.
+            let has = |set: &Reduced, index| set.triggers.iter().any(|one| one.0 == index);
+            sets.retain(|old| members.is_empty() || !members.iter().all(|index| has(old, *index)));
             sets.extend((sets.is_empty() || !members.is_empty()).then_some(found));
             for member in members.into_iter().filter(|_| sets.len() < MAX_SETS) {
                 // Without a restart, a fault that it repaired could look like another cause.
@@ -270,12 +279,16 @@ impl<'s, 'a> Search<'s, 'a> {
         let fallback = set.triggers.iter().rev().find_map(|(index, trigger)| {
             let factor = &self.factors[*index];
             let entry = factor.event.map(|index| &checked.plan.timeline[index]);
-            let cause = match (entry, trigger.path.rsplit('.').next()?) {
-                (Some(entry), _) => evidence::effect(&entry.action).0,
-                (None, "loss" | "corrupt") => evidence::LOSS,
-                (None, "latency") => evidence::LATENCY,
-                (None, "bandwidth") => evidence::BANDWIDTH,
-                (None, _) => UNCLEAR,
+            let text = format!("{} {}", trigger.path, trigger.value);
+            let impairments = [
+                ("loss", evidence::LOSS),
+                ("bandwidth", evidence::BANDWIDTH),
+                ("latency", evidence::LATENCY),
+            ];
+            let is_set = |key| text.starts_with("network.") && text.contains(key);
+            let cause = match entry {
+                Some(entry) => evidence::effect(&entry.action).0,
+                None => impairments.into_iter().find(|(key, _)| is_set(*key))?.1,
             };
             let name = entry.map_or(&trigger.path, |entry| &entry.id);
             let sentence =

@@ -276,7 +276,7 @@ mod tests {
         assert_eq!(found["cause"], "frozen node");
         assert_eq!(found["chain"][0]["time_ns"], 2_000_000_000);
         let changes = found["changes"].as_array().expect("a list");
-        assert!(changes.contains(&json!({ "settings": ["timeline.gc=null"], "scenario": bare })));
+        assert_eq!(changes[0]["settings"], json!(["suspicion_mult=8"]));
         let mut texts = changes.iter().filter_map(|change| change["scenario"].as_str());
         assert!(changes.len() > 1 && texts.all(|new| new != text && new.contains("# !")));
         assert!(explain(0)["error"].is_string() && explain(999)["error"].is_string());

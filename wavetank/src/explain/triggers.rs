@@ -91,8 +91,8 @@ impl<'s, 'a> Search<'s, 'a> {
         let event = |(index, entry): (usize, &Entry)| {
             let path = format!("timeline.{}", entry.id);
             let prefix = format!("{path}.");
-            let keys = settings.iter().filter_map(|(key, _)| key.strip_prefix(&prefix));
-            let action = keys.last().and_then(|key| key.split('.').next()).unwrap_or("event");
+            let mut keys = settings.iter().filter_map(|(key, _)| key.strip_prefix(&prefix));
+            let action = keys.next_back().and_then(|key| key.split('.').next()).unwrap_or("event");
             let value = match entry.when {
                 When::At(at) => format!("{action} at {}", time(at)),
                 _ => action.to_owned(),

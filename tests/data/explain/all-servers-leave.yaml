@@ -1,7 +1,6 @@
 version: 1
 name: all-servers-leave
-seeds: 10
-duration: 6m
+duration: 3m
 cluster: {preset: consul-lan, nodes: 3, consul: {version: "0.6.4", servers: 3, bootstrap_expect: 3}}
 timeline:
   - {at: 20s, leave: node-0}

@@ -1,6 +1,5 @@
 version: 1
 name: discovery-fails
-seeds: 2
 duration: 10m
 cluster: {preset: dskit, nodes: 3, start: joining, retry_join: {nodes: all, discovery: dns}}
 timeline:

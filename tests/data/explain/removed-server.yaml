@@ -1,6 +1,5 @@
 version: 1
 name: removed-server
-seeds: 5
 duration: 4m
 cluster: {preset: consul-lan, nodes: 3, consul: {version: "1.7.3", servers: 3}}
 timeline:

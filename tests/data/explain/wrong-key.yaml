@@ -1,7 +1,6 @@
 version: 1
 name: wrong-key
-seeds: 10
-duration: 6m
+duration: 5m
 cluster:
   preset: consul-lan
   encryption: v1

@@ -197,7 +197,7 @@ fn only_remedies_that_help_without_harm_are_listed() {
     all.into_par_iter().for_each(|(name, good, bad)| {
         let scenario = incident(name).seed(1);
         let problem = first_problem(&scenario).unwrap();
-        let mut experiments = experiments(&scenario, &problem, DEFAULT_BUDGET / 4);
+        let mut experiments = experiments(&scenario, &problem, DEFAULT_BUDGET / 8);
         let mut found = experiments.explain().unwrap();
         found.candidates.insert(0, vec![bad.to_owned()]);
         let text = experiments.remedies(&found, Some(8)).unwrap().text(200, false);

@@ -38,6 +38,7 @@ impl Writer {
         let stem = file.rsplit('/').next().unwrap_or_default();
         let stem =
             stem.split_once(".log").or(stem.split_once(".txt")).map_or(stem, |parts| parts.0);
+        let stem = if stem == "<stdin>" { "this node" } else { stem };
         let label = if origin.is_empty() { stem.to_owned() } else { origin.clone() };
         Self { file, name: label.clone(), shift: 0, label, origin, end: None, starts: Vec::new() }
     }
@@ -275,6 +276,9 @@ impl Cluster {
                     event.node.clone_from(author)
                 }
                 _ => {}
+            }
+            if event.message == Conflict && event.node.is_empty() {
+                event.node.clone_from(author);
             }
             if matches!(
                 event.message,

@@ -74,6 +74,8 @@ impl<'a> Fields<'a> {
             rest = &rest[end + literal.len()..];
             match name {
                 "node" => self.node = value.split_whitespace().next()?.trim_matches(['\'', '"']),
+                // `failed to join cluster: ...` names no address.
+                "address" if value.starts_with("cluster") => return None,
                 "address" => self.address = value,
                 "other" => self.other = value,
                 "error" => self.error = value,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use wavetank::{
-    operator::Message::{self, OwnAddress, OwnName, Release, Started},
+    operator::Message::{self, OwnAddress, OwnName, Release, Started, Syncing},
     scenarios::Software,
 };
 
@@ -26,11 +26,24 @@ const MAX_TEXT: usize = 200;
 const PRODUCT_LINES: u64 = 10_000;
 /// Text that identifies a product, the most specific first.
 const PRODUCTS: [(Software, &[&str]); 8] = [
-    (Software::Nomad, &["nomad: ", "nomad.", "Nomad agent", ":4647", ":4648"]),
-    (Software::Consul, &["agent.", "consul: ", "Consul", ":8300", ":8301", "raft: ", "leader"]),
+    (Software::Nomad, &["nomad: ", "nomad.", " nomad ", "Nomad agent", ":4647", ":4648"]),
+    (
+        Software::Consul,
+        &["agent.", "consul: ", "consul[", "Consul", ":8300", ":8301", "raft: ", "leader"],
+    ),
     (Software::Alertmanager, &["component=cluster", "Alertmanager", ":9094"]),
     (Software::Loki, &["Loki", "logproto"]),
-    (Software::Mimir, &["memberlist_logger", " ring", "replicas required", "Starting application"]),
+    (
+        Software::Mimir,
+        &[
+            "caller=memberlist_",
+            "ingester",
+            "cortex",
+            " ring",
+            "replicas required",
+            "Starting application",
+        ],
+    ),
     (Software::Docker, &["dockerd", "gossip cluster", "Bulk sync", "New memberlist node"]),
     (Software::Serf, &["serf: "]),
     (Software::Memberlist, &[""]),
@@ -143,13 +156,20 @@ impl Reader {
             let own_time = line::time(&text);
             let is_banner = matches!(message, Started | Release | OwnName | OwnAddress);
             time = own_time.or(time);
+            // Routine lines must not crowd out an incident.
+            let resolution = if message == Syncing { 3600 * SECOND } else { SECOND };
             let event = || Event::new(writer, number, message, fields, text.split_at(start));
             match time {
                 // A banner belongs to the lines after it.
                 Some(time) if own_time.is_some() || !is_banner => {
                     untimed.drain(..).for_each(|event| self.add(Event { time, ..event }));
-                    let key =
-                        (writer, time / SECOND, message, fields.node, line::host(fields.address));
+                    let key = (
+                        writer,
+                        time / resolution,
+                        message,
+                        fields.node,
+                        line::host(fields.address),
+                    );
                     let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((key, start));
                     if self.cutoff.is_none_or(|cutoff| time >= cutoff) && self.seen.insert(hash) {
                         self.add(Event { time, ..event() });

@@ -20,14 +20,15 @@ const CONTEXT: Millis = 60 * SECOND;
 const MAX_EVIDENCE: usize = 4;
 
 /// The messages that name their cause, whatever else the logs have.
-const DECISIVE: [(Message, &[Cause]); 3] = [
+const DECISIVE: [(Message, &[Cause]); 4] = [
+    (BootstrapMode, &[Cause::SeveralBootstrap]),
     (SeveralBootstrap, &[Cause::SeveralBootstrap]),
     (DuplicateId, &[Cause::RefusedMerge]),
     (RingForeign, &[Cause::ForeignCluster]),
 ];
 
 /// The candidates for messages that no rule explains, the most telling message first.
-const REMAINING: [(Message, &[Cause]); 25] = [
+const REMAINING: [(Message, &[Cause]); 27] = [
     (SendFailed, &[Cause::OneWay, Cause::Partition]),
     (ResolveFailed, &[Cause::Discovery]),
     (JoinFailed, &[Cause::FailedJoin]),
@@ -45,6 +46,8 @@ const REMAINING: [(Message, &[Cause]); 25] = [
     (ElectionTimeout, &[Cause::LostQuorum, Cause::Partition]),
     (NoServers, &[Cause::NoServers]),
     (NoLeader, &[Cause::LostQuorum, Cause::StoppedLeader, Cause::LeaderFailedInGossip]),
+    (ContactFailed, &[Cause::Frozen, Cause::Partition, Cause::Stopped]),
+    (VoteRefused, &[Cause::Partition, Cause::Frozen, Cause::StoppedLeader]),
     (NoPath, &[Cause::FailedJoin, Cause::Partition]),
     (RingLeftover, &[Cause::NoAutoForget]),
     (RingQuorumLost, &[Cause::InstancesDown, Cause::NoAutoForget, Cause::SmallRing]),

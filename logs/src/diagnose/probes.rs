@@ -123,7 +123,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let has_log = self.incident.has_log(self.node);
         let is_mixed = 5 * (udp + own_udp) >= suspected + suspects && udp + own_udp >= 3;
         // Under packet loss, many connections fail before they are accepted.
-        let is_unresponsive = silent > 0 && 10 * silent >= 7 * suspected;
+        let is_unresponsive = silent > usize::from(suspected == 0) && 10 * silent >= 7 * suspected;
         let own_silent = Self::failures(&only(&self.own, FallbackFailed), Failure::Silent);
         match () {
             () if !is_dead && udp + own_udp == 0 && own_silent >= 3 && self.stalls_often() => {

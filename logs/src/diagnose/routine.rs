@@ -1,6 +1,9 @@
 //! Tells signs of trouble from the errors that every start, leave and restart logs.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
 use wavetank::operator::Message::*;
 
@@ -53,6 +56,8 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
         .flat_map(|period| [*period.start(), period.end() - SETTLING - 2 * SECOND])
         .collect();
     changes.sort_unstable();
+    let bootstrappers = cluster.events.iter().filter(|event| event.message == BootstrapMode);
+    let bootstrappers: BTreeSet<_> = bootstrappers.map(|event| cluster.author(event)).collect();
     let mut peers = vec![Vec::new(); cluster.writers.len()];
     for event in
         cluster.events.iter().filter(|e| e.message == Joined && e.node != cluster.author(e))
@@ -90,7 +95,12 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
         match event.message {
             Joined | Gone | Left | Moved | Rejoining | Stopping | Release | Server => false,
             NewLeader | NewId | Bootstrapped | BootstrapDisabled | Follower | Elected => false,
-            InitialConfiguration | NewConfiguration | OwnName | OwnAddress => false,
+            InitialConfiguration | NewConfiguration | OwnName | OwnAddress | Syncing => false,
+            BootstrapMode => bootstrappers.len() > 1,
+            // The line does not name the follower.
+            ContactFailed => {
+                previous(&changes, time).is_none_or(|change| time - change > FIRST_ELECTION)
+            }
             Started => start > writer.starts.first().copied() && !is_excused(),
             Undecryptable | WrongLabel | DuplicateId | SeveralBootstrap => true,
             _ if event.failure == Failure::Key => true,

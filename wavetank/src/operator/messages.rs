@@ -55,10 +55,12 @@ macro_rules! messages {
 messages! {
     /// The writer's own probe of a node failed.
     Suspect Info "memberlist" ["Suspect {node} has failed, no acks received"]
-    /// A suspicion of a node expired at the writer.
+    /// A suspicion of a node expired at the writer, or the leader recorded its failure.
     Marked Info "memberlist" [
         "Marking {node} as failed, suspect timeout reached ({value} peer confirmations)",
         "Marking {node} as failed, suspect timeout reached",
+        "member failed, marking health critical: member={node}",
+        "member '{node}' failed, marking health critical",
     ]
     /// The writer was suspected or marked dead. After a push/pull sync, `node` is the writer.
     Refuted Warn "memberlist" ["Refuting a {value} message (from: {node})"]
@@ -76,6 +78,8 @@ messages! {
     ]
     /// The writer's own host refused to send a UDP packet.
     SendFailed Err "memberlist" ["sendto: {value}"]
+    /// A push/pull sync starts, which shows that gossip is logged.
+    Syncing Debug "memberlist" ["Initiating push/pull sync with"]
     /// A periodic push/pull sync failed.
     SyncFailed Err "memberlist" [
         "Push/Pull with {node} failed: {error}",
@@ -97,6 +101,7 @@ messages! {
     Conflict Err "memberlist" [
         "Conflicting address for {node}. Mine: {address} Theirs: {other}",
         "Name conflict for '{node}' both {address} and {other} are claiming",
+        "Node name conflicts with another node at {other}. Names",
     ]
     /// A node that had failed or left is back at another address.
     Moved Info "memberlist" ["Updating address for left or failed node {node} from {address} to {other}"]
@@ -191,6 +196,8 @@ messages! {
         "are both in bootstrap mode",
         "Two nodes are in bootstrap mode. Only one node should be in bootstrap mode",
     ]
+    /// The writer runs in bootstrap mode.
+    BootstrapMode Info "agent" ["Server: true (Bootstrap: true)"]
     /// Enough servers have joined to bootstrap.
     Bootstrapped Info "server" ["Found expected number of peers, attempting bootstrap", "attempting to bootstrap cluster"]
     /// A server without data found an existing cluster.
@@ -251,6 +258,8 @@ messages! {
         "Failed to heartbeat to {address}: {error}",
         "Failed to AppendEntries to {address}: {error}",
     ]
+    /// A follower has not answered the leader for some time.
+    ContactFailed Warn "raft" ["failed to contact: server-id={_}", "Failed to contact {address} in "]
     /// The leader lost its lease.
     SteppedDown Warn "raft" ["failed to contact quorum of nodes, stepping down"]
     /// A server campaigns while the writer has a leader.

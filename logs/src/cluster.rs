@@ -273,7 +273,7 @@ impl Cluster {
             match event.message {
                 Follower | Elected | InitialConfiguration => event.node.clone_from(author),
                 SendFailed | Started | Stopping | SteppedDown | NoPeers | NotVoter => {
-                    event.node.clone_from(author)
+                    event.node.clone_from(author);
                 }
                 _ => {}
             }

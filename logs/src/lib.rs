@@ -13,6 +13,8 @@
 //! assert_eq!(cluster.incidents()[0].causes[0].name(), "reused name");
 //! ```
 
+#![expect(clippy::enum_glob_use, reason = "the rules name dozens of messages and causes")]
+
 mod cause;
 mod cluster;
 mod diagnose;

@@ -157,7 +157,7 @@ pub fn flatten(line: &str) -> Cow<'_, str> {
 /// Returns the IP address or host name in text such as `{Voter ID 10.0.0.1:8300}`.
 pub fn host(address: &str) -> &str {
     let words = || address.split([' ', '{', '}', '"', ',']).filter(|word| !word.is_empty());
-    let word = words().find(|word| word.contains(['.', ':'])).or(words().last());
+    let word = words().find(|word| word.contains(['.', ':'])).or(words().next_back());
     let word = word.unwrap_or_default().trim_start_matches("Address:").trim_end_matches(':');
     match word.rsplit_once(':') {
         Some((host, _)) if host.starts_with('[') || !host.contains(':') => {
@@ -289,7 +289,7 @@ mod tests {
             (serde_json::json!({"log": json}).to_string(), ""),
         ] {
             let flat = flatten(&line);
-            let (message, fields, start) = recognize(&flat).unwrap();
+            let (message, fields, start) = recognize(&flat).expect("a known message");
             assert_eq!(message, Message::ReplicationFailed, "{flat}");
             assert_eq!(
                 [host(fields.address), endpoints(fields.error).1],

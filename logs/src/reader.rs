@@ -1,7 +1,7 @@
 //! Streams logs, and keeps a bounded number of their known lines.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, BTreeSet},
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
     io::{self, BufRead, Read},
 };
@@ -106,7 +106,7 @@ pub struct Reader {
     writers: Vec<Writer>,
     events: Vec<Event>,
     /// The hashes of the events. A line that repeats within a second is kept once.
-    seen: HashSet<u64>,
+    seen: BTreeSet<u64>,
     /// The time before which events were dropped.
     cutoff: Option<Millis>,
     /// The index in [`PRODUCTS`] of the most specific product so far.

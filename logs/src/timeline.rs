@@ -76,8 +76,7 @@ impl Incident<'_> {
             }
             nodes.remove("");
             let step = |subject: &str, events: &[&Event]| Step {
-                period: [Iterator::min, Iterator::max]
-                    .map(|end| end(events.iter().map(time)).unwrap_or(from)),
+                period: [times(events).min(), times(events).max()].map(|end| end.unwrap_or(from)),
                 text: format!("{subject} {phrase}"),
                 lines: events.len(),
                 logs: events.iter().map(|event| event.writer).collect::<BTreeSet<_>>().len(),
@@ -103,6 +102,6 @@ impl Incident<'_> {
     }
 }
 
-const fn time(event: &&Event) -> Millis {
-    event.time
+fn times(events: &[&Event]) -> impl Iterator<Item = Millis> {
+    events.iter().map(|event| event.time)
 }

@@ -93,9 +93,9 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
         let (start, is_starting) = (start_of(event), is_starting(event));
         let is_excused = || is_planned(&event.node, time) || is_planned(&writer.name, time);
         match event.message {
-            Joined | Gone | Left | Moved | Rejoining | Stopping | Release | Server => false,
-            NewLeader | NewId | Bootstrapped | BootstrapDisabled | Follower | Elected => false,
-            InitialConfiguration | NewConfiguration | OwnName | OwnAddress | Syncing => false,
+            Joined | Gone | Left | Moved | Rejoining | Stopping | Release | Server | NewLeader
+            | NewId | Bootstrapped | BootstrapDisabled | Follower | Elected
+            | InitialConfiguration | NewConfiguration | OwnName | OwnAddress | Syncing => false,
             BootstrapMode => bootstrappers.len() > 1,
             // The line does not name the follower.
             ContactFailed => {

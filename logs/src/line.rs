@@ -270,7 +270,8 @@ mod tests {
     #[test]
     fn every_message_that_the_simulator_writes_is_read_back() {
         for &message in Message::ALL {
-            let text = message.text(&[&"a", &"b", &"c", &"d"]);
+            let count = message.wording().templates[0].matches('{').count();
+            let text = message.text(&vec![&"a" as &dyn std::fmt::Display; count]);
             assert_eq!(recognize(&text).map(|found| found.0), Some(message), "{text}");
         }
     }

@@ -35,7 +35,7 @@ const HEADINGS: [(&str, &str); 7] = [
 const EVERYDAY: [(&str, &str); 14] = [
     ("run", "preset nodes loss duration set seeds require out format full"),
     ("play", "preset nodes set out no-open"),
-    ("explain", "list problem about set seed seeds format"),
+    ("explain", "list problem budget set seed seeds out format"),
     ("tune", "goal vary preset nodes loss require out format"),
     ("compare", "with max-regression nodes loss seeds out format"),
     ("sweep", "vary metric preset nodes set seeds out format"),

@@ -18,29 +18,54 @@ pub fn is_archive(start: &[u8]) -> bool {
     start.starts_with(&[0x1f, 0x8b])
 }
 
-/// Calls `read` with a compressed log, or with each log in a compressed archive and its file name.
+/// Returns whether a file that starts with these bytes is an uncompressed tar archive.
+pub fn is_tar(start: &[u8]) -> bool {
+    start.get(257..262) == Some(b"ustar")
+}
+
+/// Calls `read` with the path and the content of each file in an input, which may be compressed with
+/// gzip and may be a tar archive. If it is no archive, the path is empty.
 ///
 /// # Errors
 ///
 /// Returns an error if the input is damaged, or if `read` fails.
-pub fn for_each_log(
-    compressed: impl Read,
-    mut read: impl FnMut(Option<&str>, &mut dyn Read) -> io::Result<()>,
+pub fn for_each_file(
+    input: &mut dyn Read,
+    read: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
 ) -> io::Result<()> {
-    let (mut content, mut header) = (MultiGzDecoder::new(compressed), Vec::new());
-    content.by_ref().take(512).read_to_end(&mut header)?;
+    let mut content = unpacked(input)?;
+    let header = header(&mut content)?;
     let mut content = header.chain(content);
-    if header.get(257..262) != Some(b"ustar") {
-        return read(None, &mut content);
+    if !is_tar(&header) {
+        return read("", &mut content);
     }
-    for entry in tar::Archive::new(content).entries()? {
-        let mut entry = entry?;
-        let file = entry.path()?.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if file.contains(".log") {
-            read(Some(&file), &mut entry)?;
+    let mut long_name = Vec::new();
+    // Otherwise, the library would read a long name of any size into memory.
+    for entry in tar::Archive::new(content).entries()?.raw(true) {
+        let (mut entry, name) = (entry?, std::mem::take(&mut long_name));
+        if entry.header().entry_type().is_gnu_longname() {
+            entry.take(4096).read_to_end(&mut long_name)?;
+        } else if entry.header().entry_type().is_file() {
+            let name = if name.is_empty() { entry.path_bytes().into_owned() } else { name };
+            let name = String::from_utf8_lossy(&name);
+            read(name.trim_end_matches('\0'), &mut unpacked(&mut entry)?)?;
         }
     }
     Ok(())
+}
+
+/// Reads as many bytes as a tar header has.
+fn header(input: &mut dyn Read) -> io::Result<Vec<u8>> {
+    let mut header = Vec::new();
+    input.take(512).read_to_end(&mut header)?;
+    Ok(header)
+}
+
+/// Decompresses an input if it is compressed.
+fn unpacked<'a>(input: &'a mut dyn Read) -> io::Result<Box<dyn Read + 'a>> {
+    let header = header(input)?;
+    let (is_compressed, whole) = (is_archive(&header), io::Cursor::new(header).chain(input));
+    Ok(if is_compressed { Box::new(MultiGzDecoder::new(whole)) } else { Box::new(whole) })
 }
 
 impl Survey {
@@ -76,7 +101,7 @@ impl Survey {
 fn files(compressed: impl Read) -> io::Result<Vec<(&'static str, String)>> {
     let mut content = MultiGzDecoder::new(compressed).take(MAX_ARCHIVE_BYTES);
     let (mut files, mut room) = (Vec::new(), MAX_INPUT_BYTES);
-    let result = tar::Archive::new(&mut content).entries()?.try_for_each(|entry| {
+    let result = tar::Archive::new(&mut content).entries()?.raw(true).try_for_each(|entry| {
         let mut entry = entry?;
         let path = entry.path()?;
         if let Some(file) = FILES.into_iter().find(|file| path.ends_with(file)) {

@@ -27,7 +27,7 @@ mod topology;
 
 use wavetank::Error;
 
-pub use archive::{for_each_log, is_archive};
+pub use archive::{for_each_file, is_archive, is_tar};
 pub use check::{Agreement, Comparison, Quantity};
 pub use estimate::{Estimate, Estimates};
 pub use live::{Prometheus, consul_address, is_address};

@@ -1,4 +1,5 @@
-//! The causes that logs can show. Their names are those of [`wavetank::explain::all_causes`].
+//! The causes that logs can show. Their names are those of [`wavetank::explain::all_causes`], except
+//! for three faults that the simulator lacks.
 
 macro_rules! causes {
     ($($id:ident $name:literal $sentence:literal $check:literal)*) => {
@@ -28,9 +29,9 @@ causes! {
         "Check the CPU usage, steal time and throttling."
     Stopped "stopped node" "NODE stopped without a graceful leave."
         "Look for an exit, an OOM kill or a reboot in the system log."
-    Partition "partition" "The network between NODE and the other nodes was down."
+    Partition "partition" "The network separated NODE from the other nodes."
         "Look for link, route or firewall changes."
-    OneWay "one-way block" "Traffic between NODE and the other nodes passed in only one direction."
+    OneWay "one-way block" "Traffic of NODE passed in only one direction."
         "Check the inbound and outbound firewall rules for the gossip port."
     ClosedUdp "closed UDP port" "UDP was blocked for NODE, while TCP worked."
         "Allow UDP on the gossip port in both directions."
@@ -42,24 +43,24 @@ causes! {
         "Check the interface's drop counters, and run `mtr` to the node."
     Loss "packet loss" "Packets were lost throughout the network."
         "Estimate the loss with `wavetank import`."
-    Latency "high latency" "Packets to and from NODE took longer than a probe may."
+    Latency "high latency" "Packets to and from NODE took longer than the probe timeout."
         "Measure the round-trip time, and compare it with `probe_timeout`."
-    WrongKey "wrong key" "NODE used another gossip key than the other nodes."
+    WrongKey "wrong key" "NODE used a different gossip key from the other nodes."
         "Compare the `encrypt` setting and the keyring file in the data directory."
-    WrongLabel "wrong label" "NODE used another cluster label than the other nodes."
+    WrongLabel "wrong label" "NODE used a different cluster label from the other nodes."
         "Compare the labels, or check whether the node belongs to another cluster."
     ReusedName "reused name" "The name NODE was claimed at two addresses."
-        "Give each node its own name, and leave gracefully before an address changes."
+        "Give each node its own name, and a new name if its address changes."
     ReusedAddress "reused address" "Another process had the address of NODE."
         "Leave gracefully before an address is reused, and check NAT."
     RefusedMerge "refused merge" "NODE had the same node ID as another node."
         "Delete `node-id` from the data directory of the copy."
     FailedJoin "failed join" "The agent reached none of the addresses that it tried to join."
-        "Check the join addresses and the firewall."
+        "Check the join addresses and the firewall. Each address needs the gossip port, not the HTTP port."
     Discovery "discovery outage" "The names of the nodes to join did not resolve."
-        "Check the join names and the DNS service."
+        "Check the join names and the DNS service. A headless Kubernetes service needs `publishNotReadyAddresses`."
     FullQueue "full queue" "Messages were dropped because they exceeded a queue or a size limit."
-        "Look for a burst of joins, events or state changes."
+        "Look for a burst of joins, events or alerts. An Alertmanager without peers never drains its queue: turn off its clustering."
     ForeignCluster "foreign cluster" "The ring had instances of another cluster."
         "Set a different cluster label in each cluster."
     StoppedLeader "stopped leader" "The leader NODE stopped, and the other servers held an election."
@@ -76,9 +77,9 @@ causes! {
         "Compare `operator raft list-peers -stale` with the running servers, and set `min_quorum`."
     NoPeers "no Raft peers" "The servers had cleared their lists of Raft peers."
         "Recover with `peers.json`."
-    NewAddresses "new server addresses" "NODE restarted at a new address, and Raft still had the old one."
+    NewAddresses "new server addresses" "The address of NODE changed in a restart, and Raft still had the old one."
         "Restart servers one at a time, or recover with `peers.json`."
-    WipedData "wiped data" "NODE started without its Raft data, so a majority of the voters no longer existed."
+    WipedData "wiped data" "NODE started without Raft data, so a majority of the voters no longer existed."
         "Recover with `peers.json`. Replace one server at a time, and wait until it is a voter."
     Bootstrap "bootstrap" "The servers never formed a Raft cluster."
         "Check that `bootstrap_expect` servers have joined, and that all have the same value."
@@ -96,6 +97,14 @@ causes! {
         "Compare the ring page with the running instances."
     SmallRing "small ring" "The ring had fewer instances than its replication factor needs."
         "Compare the ring page with `replication_factor`."
+    Disk "stuck disk" "NODE could not write the Raft log."
+        "Check the free space and the errors of the data directory's disk."
+    Certificate "TLS error" "RPC connections failed because a certificate was not accepted."
+        "Check the certificates' expiry, CA and names, and the clocks."
+    SendError "send error" "The host of NODE could not send UDP packets."
+        "Check the bind address, the size of the ARP table and the socket buffers."
+    NoStart "failed start" "NODE could not start gossip."
+        "Check the bind and advertise addresses, and whether the port is in use."
     FailingReceiver "failing receiver" "The receiver rejected notifications."
         "Check the receiver's own log."
 }
@@ -125,10 +134,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_cause_is_also_one_of_simulated_runs() {
+    fn causes_have_the_names_of_simulated_ones() {
         let is_known =
             |cause: &&Cause| wavetank::explain::all_causes().any(|c| c.name == cause.name());
         let unknown: Vec<_> = Cause::ALL.iter().filter(|cause| !is_known(cause)).collect();
-        assert!(unknown.is_empty(), "{unknown:?}");
+        assert_eq!(unknown, [&Cause::Certificate, &Cause::SendError, &Cause::NoStart]);
     }
 }

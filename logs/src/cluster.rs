@@ -7,42 +7,12 @@ use std::{
 
 use wavetank::{operator::Message, scenarios::Software};
 
-use crate::{Event, Millis, SECOND};
+use crate::{Event, Millis, SECOND, Writer, writer};
 
 /// The difference within which two nodes log the same change of a member.
 const SAME_TIME: Millis = 2 * SECOND;
 /// The number of changes of one member that are compared between two logs.
 const MAX_COMPARED: usize = 8;
-
-/// The author of a log, or of the lines with one prefix.
-#[derive(Clone, Debug)]
-pub struct Writer {
-    /// The name of the input.
-    pub file: String,
-    /// The node's name in the cluster, or else the name of its machine or file.
-    pub name: String,
-    /// The time that was added to align the clock.
-    pub shift: Millis,
-    /// The name of its machine or file.
-    label: String,
-    /// The name of its machine in the prefix of its lines, or empty.
-    pub(crate) origin: String,
-    /// The time of the last line, if the log has timestamps.
-    pub(crate) end: Option<Millis>,
-    /// The times at which its process started.
-    pub(crate) starts: Vec<Millis>,
-}
-
-impl Writer {
-    pub(crate) fn new(file: String, origin: String) -> Self {
-        let stem = file.rsplit('/').next().unwrap_or_default();
-        let stem =
-            stem.split_once(".log").or(stem.split_once(".txt")).map_or(stem, |parts| parts.0);
-        let stem = if stem == "<stdin>" { "this node" } else { stem };
-        let label = if origin.is_empty() { stem.to_owned() } else { origin.clone() };
-        Self { file, name: label.clone(), shift: 0, label, origin, end: None, starts: Vec::new() }
-    }
-}
 
 /// The known lines of all logs, and what they say about the cluster.
 #[derive(Debug)]
@@ -51,6 +21,10 @@ pub struct Cluster {
     pub software: Software,
     /// The product's release, if a log states it.
     pub release: Option<String>,
+    /// The other products whose logs were in the inputs.
+    pub skipped: Vec<Software>,
+    /// The names of the inputs.
+    pub files: Vec<String>,
     /// The authors of the logs that have a known line.
     pub writers: Vec<Writer>,
     /// The events in the order of time.
@@ -59,24 +33,33 @@ pub struct Cluster {
     pub cutoff: Option<Millis>,
     /// The names of all nodes that the logs mention.
     pub members: BTreeSet<String>,
+    /// The number of nodes, as far as it is known.
+    pub size: usize,
     /// The names of the Consul or Nomad servers.
     pub servers: BTreeSet<String>,
 }
 
 impl Cluster {
-    pub(crate) fn new(
-        software: Software,
-        writers: Vec<Writer>,
-        mut events: Vec<Event>,
-        cutoff: Option<Millis>,
-    ) -> Self {
+    pub(crate) fn new(writers: Vec<Writer>, mut events: Vec<Event>) -> Self {
         events.sort_by_key(|event| (event.writer, event.time));
         let releases = events.iter().filter(|event| event.message == Message::Release);
         let release = releases.map(|e| e.value.trim_matches(['\'', 'v']).to_owned()).find(|text| {
             text.split('.').count() == 3 && text.chars().all(|c| c.is_ascii_digit() || c == '.')
         });
-        let (members, servers) = Default::default();
-        let mut cluster = Self { software, release, writers, events, cutoff, members, servers };
+        let (software, (skipped, files, cutoff, members, size, servers)) =
+            (writer::product(&writers), Default::default());
+        let mut cluster = Self {
+            software,
+            release,
+            skipped,
+            files,
+            writers,
+            events,
+            cutoff,
+            members,
+            size,
+            servers,
+        };
         cluster.mark_wan();
         cluster.find_starts();
         cluster.align_clocks();
@@ -99,6 +82,23 @@ impl Cluster {
     /// Returns whether the logs have timestamps.
     pub fn has_times(&self) -> bool {
         self.writers.iter().any(|writer| writer.end.is_some())
+    }
+
+    /// Returns a log that has the lines of several nodes without a prefix that tells them apart. One
+    /// node logs each join and failure of a member once, or twice if it also logs to syslog.
+    pub fn mixed_log<'a>(&'a self) -> Option<&'a Writer> {
+        let mut copies = BTreeMap::new();
+        let mut changes = self.events.iter().filter(|event| {
+            matches!(event.message, Message::Joined | Message::Failed) && !event.is_wan
+        });
+        let is_repeated = |event: &&'a Event| {
+            let own = copies.entry((event.writer, &event.node)).or_insert((event.message, 0, 0));
+            let is_copy = own.0 == event.message && event.time - own.1 <= SAME_TIME;
+            *own = (event.message, event.time, event.lines + if is_copy { own.2 } else { 0 });
+            // A process in a crash loop logs its own join.
+            own.2 > 2 && event.node != self.author(event) && !event.is_untimed
+        };
+        changes.find(is_repeated).map(|event| &self.writers[event.writer])
     }
 
     /// Returns the product's default probe interval.
@@ -133,7 +133,7 @@ impl Cluster {
             starts.dedup_by(|later, first| *later - *first <= SAME_TIME);
             let first_join = |start: &Millis| {
                 let later = &events[events.partition_point(|e| e.time < start - SAME_TIME)..];
-                later.iter().take_while(|e| e.time < start + 10 * SECOND).find(is_join)
+                later.iter().take_while(|e| e.time < start + 120 * SECOND).find(is_join)
             };
             let stated = events.iter().rfind(|event| event.message == Message::OwnName);
             if let Some(own) = stated.or_else(|| starts.iter().rev().find_map(first_join)) {
@@ -149,8 +149,11 @@ impl Cluster {
         // A banner has no time. At a high log level, the next line may be much later.
         let verbose: BTreeSet<usize> =
             self.events.iter().filter(is_join).map(|e| e.writer).collect();
-        self.events
-            .retain(|event| event.message != Message::Started || verbose.contains(&event.writer));
+        self.events.retain(|event| {
+            event.message != Message::Started
+                || !event.is_untimed
+                || verbose.contains(&event.writer)
+        });
     }
 
     /// Shifts each log by the difference at which most of its joins and failures match those of the
@@ -158,31 +161,16 @@ impl Cluster {
     fn align_clocks(&mut self) {
         let mut logs: Vec<_> = self.events.chunk_by_mut(|a, b| a.writer == b.writer).collect();
         logs.sort_by_key(|events| Reverse(events.len()));
+        let end = logs.first().and_then(|events| self.writers[events[0].writer].end);
         let mut known: BTreeMap<(Message, String), Vec<Millis>> = BTreeMap::new();
         for events in logs {
             let writer = &mut self.writers[events[0].writer];
-            // A process that starts logs all members as joined, however old they are.
-            let is_change = |event: &&Event| {
-                let is_new = |start: &Millis| (event.time - start).abs() <= SAME_TIME;
-                matches!(
-                    event.message,
-                    Message::Joined
-                        | Message::Failed
-                        | Message::Left
-                        | Message::Gone
-                        | Message::NewLeader
-                ) && !event.is_wan
-                    && (event.node == writer.name || !writer.starts.iter().any(is_new))
-            };
-            let changes: Vec<_> = events
-                .iter()
-                .filter(is_change)
-                .map(|e| ((e.message, e.node.clone()), e.time))
-                .collect();
+            let changes = changes(writer, events);
             let differences = changes.iter().flat_map(|(key, time)| {
                 known.get(key).into_iter().flatten().map(move |other| other - time)
             });
-            writer.shift = most_common_difference(differences.collect());
+            let guess = end.zip(writer.end).map_or(0, |(longest, own)| longest - own);
+            writer.shift = most_common_difference(differences.collect(), guess);
             for (key, time) in changes {
                 let times = known.entry(key).or_default();
                 let time = time + writer.shift;
@@ -272,7 +260,8 @@ impl Cluster {
             let author = &self.writers[event.writer].name;
             match event.message {
                 Follower | Elected | InitialConfiguration => event.node.clone_from(author),
-                SendFailed | Started | Stopping | SteppedDown | NoPeers | NotVoter => {
+                SendFailed | Started | Stopping | SteppedDown | NoPeers | NotVoter | DiskFailed
+                | StartFailed => {
                     event.node.clone_from(author);
                 }
                 _ => {}
@@ -294,19 +283,61 @@ impl Cluster {
     }
 }
 
+/// Returns the changes in a log that other nodes log at the same time.
+fn changes(writer: &Writer, events: &[Event]) -> Vec<((Message, String), Millis)> {
+    use Message::{Failed, Gone, Joined, Left, NewLeader, Refuted, Started};
+    let (mut all, mut mentioned) = (Vec::new(), BTreeSet::new());
+    // A process that joins logs all members as joined, however old they are.
+    let (mut is_alone, mut joined) = (false, Millis::MIN);
+    for Event { message, node, time, .. } in events.iter().filter(|event| !event.is_wan) {
+        let node = match message {
+            Joined if *node == writer.name => {
+                is_alone = true;
+                continue;
+            }
+            Joined if is_alone => {
+                (is_alone, joined) = (false, *time);
+                mentioned.insert(node);
+                &writer.name
+            }
+            Joined if *time <= joined + SAME_TIME => {
+                mentioned.insert(node);
+                continue;
+            }
+            // The other nodes log a refutation as a join if they had marked the writer as failed.
+            Refuted => {
+                all.push(((Joined, writer.name.clone()), *time));
+                continue;
+            }
+            Joined | Failed | Left | Gone | NewLeader => node,
+            _ => continue,
+        };
+        all.push(((*message, node.clone()), *time));
+        // A node's first join cannot be mistaken for one of its later ones.
+        if mentioned.insert(node) && *message == Joined {
+            all.push(((Started, node.clone()), *time));
+        }
+    }
+    all
+}
+
 /// Returns the middle of the largest cluster of differences, unless no difference fits as well.
-fn most_common_difference(mut all: Vec<Millis>) -> Millis {
+/// Among equal clusters, it takes the one that is closest to `guess`.
+fn most_common_difference(mut all: Vec<Millis>, guess: Millis) -> Millis {
+    const ZONE: Millis = 900 * SECOND;
     all.sort_unstable();
     let near = |center: Millis| {
         let [from, to] =
             [-SAME_TIME, SAME_TIME + 1].map(|end| all.partition_point(|d| *d < center + end));
         &all[from..to]
     };
-    let best = all.iter().map(|d| near(*d)).max_by_key(|some| (some.len(), Reverse(some[0].abs())));
-    match best {
+    let rank = |some: &&[Millis]| (some.len(), Reverse((some[0] - guess).abs()));
+    let difference = match all.iter().map(|d| near(*d)).max_by_key(rank) {
         // A node that was isolated learns of a change late, so one match proves little.
         Some(best) if best.len() > 2 * near(0).len() + 1 => best[best.len() / 2],
-        Some([only]) if only.abs() > 600 * SECOND => *only,
+        Some([only]) if only.abs() > 600 * SECOND && (only - guess).abs() < only.abs() => *only,
         _ => 0,
-    }
+    };
+    let zone = (difference + ZONE / 2).div_euclid(ZONE) * ZONE;
+    if (difference - zone).abs() <= SAME_TIME { zone } else { difference }
 }

@@ -22,16 +22,24 @@ mod line;
 mod reader;
 mod reproduce;
 mod timeline;
+mod writer;
 
 pub use cause::Cause;
-pub use cluster::{Cluster, Writer};
+pub use cluster::Cluster;
 pub use diagnose::Incident;
 pub use line::{clock, date, has_timestamps, is_log};
 pub use reader::{Event, Reader};
 pub use reproduce::{Count, Reproduction};
 pub use timeline::Step;
+pub use writer::Writer;
 
 /// A time or a duration in milliseconds. Times count from 1970, in UTC if a log names its time zone.
 pub type Millis = i64;
 
 const SECOND: Millis = 1000;
+
+/// Returns at most `limit` characters, of which none can control a terminal.
+fn printable(text: &str, limit: usize) -> String {
+    let safe = |c: char| if c.is_ascii_graphic() || c.is_alphanumeric() { c } else { ' ' };
+    text.trim().chars().take(limit).map(safe).collect()
+}

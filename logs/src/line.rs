@@ -12,6 +12,9 @@ use crate::{Millis, SECOND};
 const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
+/// The start of 1973. Times without a year are placed in the leap year before it.
+pub const YEARLESS: Millis = (3 * 365 + 1) * 86_400 * SECOND;
+
 /// A template, split into the text up to its first `key={field}` and those keys.
 struct Template {
     message: Message,
@@ -75,7 +78,9 @@ impl<'a> Fields<'a> {
             match name {
                 "node" => self.node = value.split_whitespace().next()?.trim_matches(['\'', '"']),
                 // `failed to join cluster: ...` names no address.
-                "address" if value.starts_with("cluster") => return None,
+                "address" if value.starts_with("cluster") || value.starts_with("memberlist") => {
+                    return None;
+                }
                 "address" => self.address = value,
                 "other" => self.other = value,
                 "error" => self.error = value,
@@ -116,11 +121,15 @@ pub fn recognize(line: &str) -> Option<(Message, Fields<'_>, usize)> {
                 .and_then(|value| fields.fill(parts, value));
             missing += usize::from(value.is_none());
         }
-        Some(((found.start(), missing, found.pattern()), template.message, fields))
+        let is_other = template.message == Message::OtherError;
+        Some(((is_other, found.start(), missing, found.pattern()), template.message, fields))
     });
-    matches
-        .min_by_key(|found| found.0)
-        .map(|((start, ..), message, fields)| (message, fields, start))
+    let ((is_other, start, ..), message, fields) = matches.min_by_key(|found| found.0)?;
+    (!is_other || names_component(line)).then_some((message, fields, start))
+}
+
+fn names_component(line: &str) -> bool {
+    ["memberlist", "serf", "raft", "gossip", " ring"].iter().any(|name| line.contains(name))
 }
 
 /// Rewrites JSON as `time module: message key="value"`, and removes the escapes of nested text.
@@ -141,7 +150,11 @@ pub fn flatten(line: &str) -> Cow<'_, str> {
     for value in first.iter().filter_map(|key| object.get(*key)?.as_str()) {
         text.extend([value.trim_end(), " "]);
     }
-    for (key, value) in object.iter().filter(|(key, _)| !first.contains(&key.as_str())) {
+    let is_level = |key: &str| key.ends_with("level");
+    if object.iter().any(|(key, value)| is_level(key) && value == "error") {
+        text.insert_str(at, "level=error ");
+    }
+    for (key, value) in object.iter().filter(|(k, _)| !first.contains(&&***k) && !is_level(k)) {
         let value = match (value.as_str(), value["Name"].as_str()) {
             (Some(value), _) => value.trim_end().to_owned(),
             // Consul logs a server as an object.
@@ -175,29 +188,37 @@ pub fn endpoints(error: &str) -> (&str, &str) {
     (host(local), host(remote))
 }
 
-/// Returns the machine or container that a prefix of `journalctl`, `kubectl logs` or Compose names.
-pub fn origin(prefix: &str) -> &str {
-    let mut words = prefix.split_whitespace();
-    let first = words.next().unwrap_or_default();
-    if let Some(pod) = first.strip_prefix("[pod/") {
-        return pod.split('/').next().unwrap_or(pod);
-    }
+/// Returns the machine and the process that a prefix names. Either may be empty.
+pub fn origin(prefix: &str) -> [&str; 2] {
+    let mut words = [""; 7];
+    words.iter_mut().zip(prefix.split_whitespace()).for_each(|(slot, word)| *slot = word);
+    let process = |word: &'_ str| word.find(['[', ':']).unwrap_or(word.len());
     let is_process = |word: &str| word.ends_with("]:") && !word.starts_with('[');
-    // Without a process ID, only the position tells the host.
-    if MONTHS.contains(&first) {
-        return words
-            .nth(2)
-            .filter(|_| words.next().is_some_and(|w| w.ends_with(':')))
-            .unwrap_or("");
-    }
-    let mut before = first;
-    for word in words.take(5) {
-        if word == "|" && before == first || is_process(word) {
-            return before;
+    let is_date = |word: &str| date_of(word).is_some();
+    match words {
+        // `kubectl logs --prefix`
+        [first, ..] if first.starts_with("[pod/") => [first.split('/').nth(1).unwrap_or(""), ""],
+        // `grep` in several files
+        [first, ..] if first.split_once(':').is_some_and(|(path, _)| path.contains(".log")) => {
+            [&first[..first.find(':').unwrap_or(0)], ""]
         }
-        before = word;
+        // CSV
+        [first, ..] if first.starts_with('"') && first.contains("\",") && !is_date(&first[1..]) => {
+            [first.split('"').nth(1).unwrap_or(""), ""]
+        }
+        // syslog. Without a process ID, only the position tells the machine.
+        [month, _, _, host, name, ..] if MONTHS.contains(&month) && name.ends_with(':') => {
+            [host, &name[..process(name)]]
+        }
+        // Compose
+        [container, "|", ..] => [container, ""],
+        // An export with a column between its own time and that of the line
+        [day, _, host, own_day, ..] if is_date(day) && is_date(own_day) => [host, ""],
+        _ => match words.windows(2).find(|pair| is_process(pair[1])) {
+            Some(&[host, name]) => [host, &name[..process(name)]],
+            _ => ["", ""],
+        },
     }
-    ""
 }
 
 fn number(text: &str, from: usize, digits: usize) -> Option<u32> {
@@ -206,8 +227,14 @@ fn number(text: &str, from: usize, digits: usize) -> Option<u32> {
         .try_fold(0, |sum, byte| byte.is_ascii_digit().then(|| 10 * sum + u32::from(byte - b'0')))
 }
 
-/// Parses `15:04:05`, with an optional fraction and time zone.
-fn time_of_day(text: &str) -> Option<Millis> {
+/// Parses `2006-01-02` or `2006/01/02` at the start of a text.
+fn date_of(text: &str) -> Option<NaiveDate> {
+    matches!(text.as_bytes().get(4)?, b'-' | b'/').then_some(())?;
+    NaiveDate::from_ymd_opt(number(text, 0, 4)? as i32, number(text, 5, 2)?, number(text, 8, 2)?)
+}
+
+/// Parses `15:04:05` on a day, with an optional fraction and time zone. Returns whether it has a zone.
+fn time_on(day: NaiveDate, text: &str) -> Option<(Millis, bool)> {
     let seconds = (number(text, 0, 2)? * 60 + number(text, 3, 2)?) * 60 + number(text, 6, 2)?;
     let fraction = text[8..].strip_prefix(['.', ',']).unwrap_or_default();
     let millis = number(fraction, 0, 3).unwrap_or(0);
@@ -215,25 +242,23 @@ fn time_of_day(text: &str) -> Option<Millis> {
     let minutes = number(zone, 3, 2).or(number(zone, 4, 2));
     let offset = Millis::from(number(zone, 1, 2).zip(minutes).map_or(0, |(h, m)| 60 * h + m));
     let sign = Millis::from(zone.starts_with('+')) - Millis::from(zone.starts_with('-'));
-    Some(Millis::from(seconds * 1000 + millis) - sign * offset * 60 * SECOND)
+    let midnight = day.and_hms_opt(0, 0, 0)?.and_utc().timestamp_millis();
+    let time = midnight + Millis::from(seconds * 1000 + millis) - sign * offset * 60 * SECOND;
+    Some((time, sign != 0 || zone.starts_with('Z')))
 }
 
-/// Returns the first full timestamp in a line, or else that of a syslog prefix, in the year 2000.
-pub fn time(line: &str) -> Option<Millis> {
-    let at = |year: u32, month, day, rest: &str| {
-        let midnight = NaiveDate::from_ymd_opt(year as i32, month, day)?.and_hms_opt(0, 0, 0)?;
-        Some(midnight.and_utc().timestamp_millis() + time_of_day(rest)?)
-    };
-    let full = line.match_indices("20").find_map(|(start, _)| {
-        let text = &line[start..];
-        matches!(text.as_bytes().get(4)?, b'-' | b'/').then_some(())?;
-        at(number(text, 0, 4)?, number(text, 5, 2)?, number(text, 8, 2)?, text.get(11..)?)
-    });
-    full.or_else(|| {
-        let mut words = line.split_whitespace();
-        let month = words.next().and_then(|name| MONTHS.iter().position(|known| *known == name))?;
-        at(2000, month as u32 + 1, words.next()?.parse().ok()?, words.next()?)
-    })
+/// Returns the first timestamp with a year in a line, and whether it has a time zone.
+pub fn full_time(line: &str) -> Option<(Millis, bool)> {
+    let at = |(start, _)| time_on(date_of(&line[start..])?, line.get(start + 11..)?);
+    line.match_indices("20").find_map(at)
+}
+
+/// Returns the time in a syslog prefix, which has no year. It is before [`YEARLESS`].
+pub fn syslog_time(line: &str) -> Option<Millis> {
+    let mut words = line.split_whitespace();
+    let month = words.next().and_then(|name| MONTHS.iter().position(|known| *known == name))?;
+    let day = NaiveDate::from_ymd_opt(1972, month as u32 + 1, words.next()?.parse().ok()?)?;
+    Some(time_on(day, words.next()?)?.0)
 }
 
 /// Formats a time as `15:04:05`.
@@ -251,14 +276,18 @@ pub fn date(time: Millis) -> String {
 /// Returns whether many lines at the start of a file have a timestamp.
 pub fn has_timestamps(start: &[u8]) -> bool {
     let text = String::from_utf8_lossy(start);
-    3 * text.lines().filter_map(time).count() > text.lines().count()
+    let has_time = |line: &&str| full_time(line).is_some() || syslog_time(line).is_some();
+    3 * text.lines().filter(has_time).count() > text.lines().count()
 }
 
 /// Returns whether the start of a file is a log rather than a scenario or a configuration.
 pub fn is_log(start: &[u8]) -> bool {
     let text = String::from_utf8_lossy(start);
     let mut lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-    let is_known = |line| recognize(line).is_some_and(|found| found.0 != Message::Release);
+    let is_known = |line: &str| {
+        ["[INFO]", "[WARN]", "[ERR", "==> "].iter().any(|level| line.contains(level))
+            || recognize(line).is_some_and(|found| found.0 != Message::Release)
+    };
     !text.lines().any(|line| line.starts_with("version: 1") || line.starts_with("cluster:"))
         && (lines.any(is_known) || has_timestamps(start))
 }
@@ -269,7 +298,7 @@ mod tests {
 
     #[test]
     fn every_message_that_the_simulator_writes_is_read_back() {
-        for &message in Message::ALL {
+        for &message in Message::ALL.iter().filter(|message| **message != Message::OtherError) {
             let count = message.wording().templates[0].matches('{').count();
             let text = message.text(&vec![&"a" as &dyn std::fmt::Display; count]);
             assert_eq!(recognize(&text).map(|found| found.0), Some(message), "{text}");
@@ -283,7 +312,11 @@ mod tests {
             "error":"dial tcp 10.0.0.1:8300","peer":"10.0.0.1:8300"}"#;
         for (line, writer) in [
             (format!("2000-01-02T03:04:05.000Z [ERROR] agent.server.raft: {text}"), ""),
-            (format!("Jan  2 03:04:05 vm-1 consul[7]: raft: {text}"), "vm-1"),
+            (format!("Jan  2 04:04:05 vm-1 consul[7]: 2000/01/02 03:04:05 raft: {text}"), "vm-1"),
+            (format!("2000-01-02T03:04:05+0000 vm-1 consul[7]: raft: {text}"), "vm-1"),
+            (format!("a.log:2000/01/02 03:04:05 [ERR] raft: {text}"), "a.log"),
+            (format!("\"s-0\",\"2000/01/02 03:04:05 [ERR] raft: {text}"), "s-0"),
+            (format!("2000-01-02 03:04:05 s-0 2000/01/02 03:04:05 [ERR] raft: {text}"), "s-0"),
             (format!("[pod/s-0/consul] 2000/01/02 03:04:05 [ERR] raft: {text}"), "s-0"),
             (format!("s1  | ts=2000-01-02T03:04:05Z msg={text:?}"), "s1"),
             (json.to_owned(), ""),
@@ -297,7 +330,8 @@ mod tests {
                 ["10.0.0.1"; 2],
                 "{flat}"
             );
-            assert_eq!((time(&flat), origin(&flat[..start])), (Some(946_782_245_000), writer));
+            assert_eq!(full_time(&flat).map(|time| time.0), Some(946_782_245_000), "{flat}");
+            assert_eq!(origin(&flat[..start])[0], writer);
         }
     }
 }

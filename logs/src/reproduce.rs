@@ -20,8 +20,10 @@ const MAX_NODES: usize = 300;
 const WITHOUT_PRE_VOTE: &str = "1.7.0";
 /// The number of runs whose logs are counted.
 const RUNS: u32 = 3;
+/// The largest [`Reproduction::distance`] of a scenario that reproduces an incident.
+const SIMILAR: f64 = 0.6;
 /// The messages that are compared, with their labels.
-const KEY_MESSAGES: [(Message, &str); 14] = [
+const KEY_MESSAGES: [(Message, &str); 15] = [
     (Suspect, "Suspect has failed"),
     (Failed, "EventMemberFailed"),
     (Refuted, "Refuting a message"),
@@ -31,6 +33,7 @@ const KEY_MESSAGES: [(Message, &str); 14] = [
     (Undecryptable, "No keys could decrypt"),
     (WrongLabel, "Unacceptable label"),
     (Conflict, "Conflicting address"),
+    (RpcFailed, "Failed to get conn"),
     (LeaderTimeout, "Heartbeat timeout reached"),
     (ElectionTimeout, "Election timeout reached"),
     (NewerTerm, "Peer has newer term"),
@@ -41,10 +44,27 @@ const KEY_MESSAGES: [(Message, &str); 14] = [
 /// A scenario for an incident.
 #[derive(Clone, Debug)]
 pub struct Reproduction {
+    /// The cause that the scenario has.
+    pub cause: Cause,
     /// The scenario as YAML.
     pub scenario: String,
     /// The key messages that the real or the simulated logs have.
     pub counts: Vec<Count>,
+}
+
+impl Reproduction {
+    /// Returns whether the simulated logs have about the same key messages as the real ones.
+    pub fn is_similar(&self) -> bool {
+        self.distance() <= SIMILAR
+    }
+
+    /// Returns the fraction of the key messages that only one side has, from 0 to 1.
+    fn distance(&self) -> f64 {
+        let pairs = self.counts.iter().map(|count| [count.observed, count.simulated]);
+        let [different, all] =
+            pairs.fold([0, 0], |sums, [a, b]| [sums[0] + a.abs_diff(b), sums[1] + a.max(b)]);
+        if all == 0 { 1.0 } else { different as f64 / all as f64 }
+    }
 }
 
 /// The number of lines with one message.
@@ -54,52 +74,57 @@ pub struct Count {
     pub label: &'static str,
     /// The number in the real logs.
     pub observed: usize,
-    /// The mean number in as many simulated logs.
-    pub simulated: f64,
-}
-
-/// How a fault is simulated. `NODES` selects its nodes, and `TIME` is the length of an outage.
-enum Fault {
-    /// An event for each outage.
-    Repeated(&'static str),
-    /// One event for the whole incident.
-    Once(&'static str),
+    /// The mean number in as many simulated logs, rounded.
+    pub simulated: usize,
 }
 
 impl Cause {
-    /// Returns `None` if the logs do not say enough to simulate the cause. Rates are assumptions.
-    const fn fault(self) -> Option<Fault> {
-        use Fault::{Once, Repeated};
+    /// Returns the events that may have this cause. `NODES` selects their nodes, and `TIME` is the
+    /// length of an outage. `A|B` stands for two events, one with each value.
+    const fn fault(self) -> Option<&'static str> {
         Some(match self {
-            Self::Frozen | Self::FrozenLeader => Repeated("for: TIME, pause: {nodes: NODES}"),
-            Self::Starved => Once("for: TIME, starve: {nodes: NODES, severity: 70%}"),
+            Self::Frozen | Self::FrozenLeader => "for: TIME, pause: {nodes: NODES}",
+            Self::Starved => "for: TIME, starve: {nodes: NODES, severity: 50%|70%|90% }",
             Self::Stopped | Self::StoppedLeader | Self::LostQuorum => {
-                Repeated("restart: {nodes: NODES, delay: TIME}")
+                "restart: {nodes: NODES, delay: TIME}"
             }
             Self::Partition | Self::IsolatedLeader | Self::HigherTerm => {
-                Repeated("for: TIME, partition: {nodes: NODES}")
+                "for: TIME, partition: {nodes: NODES}"
             }
-            Self::OneWay => Repeated("for: TIME, partition: {nodes: NODES, direction: to}"),
-            Self::ClosedUdp => Once("for: TIME, block: {nodes: NODES, protocol: udp}"),
-            Self::ClosedTcp => {
-                Once("for: TIME, block: {nodes: NODES, protocol: tcp, direction: in}")
-            }
-            Self::UnreachableAddress => Once("for: TIME, bad-address: {nodes: NODES}"),
-            Self::LossyPath => Once("for: TIME, loss: {nodes: NODES, probability: 50%}"),
-            Self::Latency => Once("for: TIME, delay: {nodes: NODES, latency: 600ms}"),
-            Self::Loss => Once("for: TIME, loss: 25%"),
+            Self::OneWay => "for: TIME, partition: {nodes: NODES, direction: to|from }",
+            Self::ClosedUdp => "for: TIME, block: {nodes: NODES, protocol: udp}",
+            Self::ClosedTcp => "for: TIME, block: {nodes: NODES, protocol: tcp, direction: in}",
+            Self::UnreachableAddress => "for: TIME, bad-address: {nodes: NODES}",
+            Self::LossyPath => "for: TIME, loss: {nodes: NODES, probability: 20%|35%|50%|70% }",
+            Self::Latency => "for: TIME, delay: {nodes: NODES, latency: 300ms|450ms|600ms|3s }",
+            Self::Loss => "for: TIME, loss: 5%|15%|25%|40%",
             Self::WrongKey => {
-                Once("set-config: {nodes: NODES, config: {encryption: {keys: [1], primary: 1}}}")
+                "set-config: {nodes: NODES, config: {encryption: {keys: [1], primary: 1}}}"
             }
-            Self::WrongLabel => Once("set-config: {nodes: NODES, config: {label: other}}"),
+            Self::WrongLabel => "set-config: {nodes: NODES, config: {label: other}}",
             Self::ReusedName | Self::NewAddresses => {
-                Once("restart: {nodes: NODES, delay: 2s, address: new}")
+                "restart: {nodes: NODES, delay: 2s|30s , address: new}"
             }
-            Self::WipedData => Once("restart: {nodes: NODES, delay: 1s, data: wiped}"),
-            Self::LeaderFailedInGossip => Once("for: TIME, block: {nodes: NODES, port: gossip}"),
-            Self::BlockedRpc => Once("for: TIME, block: {nodes: NODES, port: rpc}"),
+            Self::WipedData => "restart: {nodes: NODES, delay: 1s, data: wiped}",
+            Self::LeaderFailedInGossip => "for: TIME, block: {nodes: NODES, port: gossip}",
+            Self::BlockedRpc => "for: TIME, block: {nodes: NODES, port: rpc}",
             _ => return None,
         })
+    }
+
+    /// Returns whether the scenario has an event for each outage, instead of one for the incident.
+    const fn is_repeated(self) -> bool {
+        self.ends_at_return()
+            || matches!(
+                self,
+                Self::Partition | Self::IsolatedLeader | Self::HigherTerm | Self::OneWay
+            )
+    }
+
+    /// Returns whether the other nodes see the node again as soon as its outage ends.
+    const fn ends_at_return(self) -> bool {
+        use Cause::{Frozen, FrozenLeader, LostQuorum, Stopped, StoppedLeader};
+        matches!(self, Frozen | FrozenLeader | Stopped | StoppedLeader | LostQuorum)
     }
 
     /// Returns the selector of the faulty node, if its Raft role matters.
@@ -115,26 +140,41 @@ impl Cause {
     }
 }
 
+/// Returns a text once for each of the values in its word `A|B`.
+fn alternatives(text: &str) -> Vec<String> {
+    let word = text.split(' ').find(|word| word.contains('|')).unwrap_or("|");
+    let with = |value| text.replace(word, value).replace(" }", "}").replace(" ,", ",");
+    let mut all: Vec<String> = word.split('|').map(with).collect();
+    all.dedup();
+    all
+}
+
 impl Incident<'_> {
-    /// Simulates the first cause, with the product's default settings. Returns `None` if the logs do
-    /// not say enough to simulate it.
+    /// Simulates the possible causes with the product's default settings, and returns the scenario
+    /// whose logs are closest to the real ones. Returns `None` if none of them can be simulated.
     ///
     /// # Errors
     ///
-    /// Returns an error if the scenario is invalid.
+    /// Returns an error if a scenario is invalid.
     pub fn reproduce(&self) -> Result<Option<Reproduction>, Error> {
-        let Some(scenario) = self.scenario() else { return Ok(None) };
-        let checked = Scenario::raw("the scenario for the logs", &scenario).check()?;
-        let is_faulty = |name: &str| self.nodes.contains(&name) && self.causes[0].role().is_none();
+        let mut all = Vec::new();
+        for &cause in &self.causes {
+            let events = cause.fault().map(alternatives).unwrap_or_default();
+            for scenario in events.iter().filter_map(|event| self.scenario(cause, event)) {
+                all.push(Reproduction { cause, counts: self.counts(cause, &scenario)?, scenario });
+            }
+        }
+        Ok(all.into_iter().min_by(|a, b| a.distance().total_cmp(&b.distance())))
+    }
+
+    /// Runs a scenario, and counts the key messages in as many logs as there are real ones.
+    fn counts(&self, cause: Cause, scenario: &str) -> Result<Vec<Count>, Error> {
+        let checked = Scenario::raw("the scenario for the logs", scenario).check()?;
+        let is_faulty = |name: &str| self.nodes.contains(&name) && cause.role().is_none();
         let faulty = self.cluster.writers.iter().filter(|writer| is_faulty(&writer.name)).count();
         let observed_logs = [self.cluster.writers.len() - faulty, faulty];
         let [from, until] = self.period();
-        let count = |&(message, label)| Count {
-            label,
-            observed: self.of(&[message]).count(),
-            simulated: 0.0,
-        };
-        let mut counts: Vec<Count> = KEY_MESSAGES.iter().map(count).collect();
+        let mut simulated = [0.0; KEY_MESSAGES.len()];
         for seed in 1..=RUNS {
             let (mut reader, mut logs) = (Reader::default(), [0, 0]);
             for (name, lines) in operator::logs(&checked, seed.into(), Level::Info) {
@@ -146,30 +186,33 @@ impl Incident<'_> {
             let cluster = reader.finish();
             let incidents = cluster.incidents();
             // The real logs may end while the incident goes on.
-            let events = incidents.iter().flat_map(|incident| &incident.trouble);
+            let events = incidents.iter().flat_map(|incident| &incident.symptoms);
             let limit = events.clone().map(|event| event.time).min().unwrap_or(0) + until - from;
             for event in events.filter(|event| event.time <= limit + 2 * SECOND) {
-                let role = usize::from(cluster.writers[event.writer].file.starts_with("faulty"));
+                let role = usize::from(cluster.files[event.file].starts_with("faulty"));
                 if let Some(index) = KEY_MESSAGES.iter().position(|key| key.0 == event.message) {
-                    counts[index].simulated +=
-                        observed_logs[role] as f64 / f64::from(logs[role] * RUNS);
+                    simulated[index] +=
+                        (event.lines * observed_logs[role]) as f64 / f64::from(logs[role] * RUNS);
                 }
             }
         }
-        counts.retain(|count| count.observed > 0 || count.simulated >= 0.5);
-        Ok(Some(Reproduction { scenario, counts }))
+        let counts =
+            KEY_MESSAGES.iter().zip(simulated).map(|(&(message, label), simulated)| Count {
+                label,
+                observed: self.of(&[message]).map(|event| event.lines).sum(),
+                simulated: f64::round(simulated) as usize,
+            });
+        Ok(counts.filter(|count| count.observed + count.simulated > 0).collect())
     }
 
     /// Returns the start and the length of each outage, in seconds from the first. The length is
     /// `None` if the outage lasts until the logs end.
-    fn outages(&self) -> Vec<(Millis, Option<Millis>)> {
+    fn outages(&self, cause: Cause) -> Vec<(Millis, Option<Millis>)> {
         let (interval, [first, _]) = (self.cluster.probe_interval(), self.period());
-        let is_down =
-            matches!(self.causes[0], Cause::Stopped | Cause::StoppedLeader | Cause::LostQuorum);
-        let is_frozen = matches!(self.causes[0], Cause::Frozen | Cause::FrozenLeader);
         let mut signs: Vec<_> =
             self.of(&[Suspect, VoteFailed, ReplicationFailed]).map(|e| e.time).collect();
         signs.extend(signs.is_empty().then_some(first));
+        let is_frozen = matches!(cause, Cause::Frozen | Cause::FrozenLeader);
         let gap = if is_frozen { 5 * interval } else { 9 * interval };
         let (mut all, mut busy_until) = (Vec::new(), Millis::MIN);
         for run in signs.chunk_by(|a, b| b - a <= gap) {
@@ -186,7 +229,12 @@ impl Incident<'_> {
             let back = returns.next().map(|event| event.time);
             let is_dead = self.of(&[Failed, Marked]).any(|event| event.time >= from);
             let end = match back {
-                Some(back) if is_down || is_frozen => Some(back),
+                Some(back) if cause.ends_at_return() => Some(back),
+                // The attempts to reconnect before the one that succeeded must have failed.
+                Some(back) if is_dead => {
+                    let attempts = self.around(&[Reconnecting]).map(|event| event.time);
+                    attempts.filter(|time| *time < back - SECOND).chain([last]).max()
+                }
                 None if is_dead => None,
                 _ => Some(last),
             };
@@ -197,92 +245,83 @@ impl Incident<'_> {
         all
     }
 
-    fn scenario(&self) -> Option<String> {
-        let (cause, cluster) = (self.causes[0], self.cluster);
-        let software = cluster.software;
-        let has_servers = matches!(software, Software::Consul | Software::Nomad);
-        let [from, until] = self.period();
-        let length = ((until - from) / SECOND).clamp(10, LONGEST);
-        let (template, outages) = match cause.fault()? {
-            Fault::Repeated(template) => (template, self.outages()),
-            Fault::Once(template) => (template, vec![(0, Some(length))]),
-        };
-        let is_server = |node: &&&str| {
-            has_servers && (software == Software::Nomad || cluster.servers.contains(**node))
-        };
-        let nodes = if cause.role().is_some() { &[][..] } else { &self.nodes };
-        let faulty_servers = nodes.iter().filter(is_server).count();
+    /// Returns the name and the size of each group of the scenario.
+    fn groups(&self, cause: Cause) -> Vec<(&'static str, usize)> {
+        let (cluster, software) = (self.cluster, self.cluster.software);
         let servers = match software {
             Software::Nomad => cluster.members.len().clamp(3, 9),
             Software::Consul => cluster.servers.len().clamp(3, 9),
             _ => 0,
         };
-        let size = cluster
-            .members
-            .len()
-            .clamp(3.max(nodes.len() + 1 - faulty_servers.min(1)), MAX_NODES.max(2 * nodes.len()));
-        let faulty = nodes.len() - faulty_servers;
+        let nodes = if cause.role().is_some() { &[][..] } else { &self.nodes };
+        let is_server =
+            |node: &&&str| software == Software::Nomad || cluster.servers.contains(**node);
+        let faulty_servers = nodes.iter().filter(is_server).count().min(servers);
+        let faulty = (nodes.len() - faulty_servers).min(MAX_NODES / 2);
+        let size = cluster.size.clamp(3.max(faulty + 1), MAX_NODES);
         let groups = [
             ("faulty-server", faulty_servers),
-            ("server", servers.saturating_sub(faulty_servers)),
+            ("server", servers - faulty_servers),
             ("faulty", faulty),
-            ("node", size.saturating_sub(servers.max(faulty_servers) + faulty)),
+            ("node", size.saturating_sub(servers + faulty)),
         ];
-        let groups = groups.iter().filter(|group| group.1 > 0);
+        groups.into_iter().filter(|group| group.1 > 0).collect()
+    }
+
+    /// Returns a scenario in which `event` has a cause.
+    fn scenario(&self, cause: Cause, event: &str) -> Option<String> {
+        let (cluster, software, groups) = (self.cluster, self.cluster.software, self.groups(cause));
         let names = |part: &str| {
-            groups
-                .clone()
-                .map(|g| g.0)
-                .filter(|name| name.contains(part))
-                .collect::<Vec<_>>()
-                .join(", ")
+            let names = groups.iter().map(|group| group.0).filter(|name| name.contains(part));
+            names.collect::<Vec<_>>().join(", ")
         };
-        let selector = match names("faulty").as_str() {
-            _ if cause.role().is_some() => cause.role()?.to_owned(),
-            "" if cause == Cause::ClosedUdp => "all".to_owned(),
-            "" => format!("{{pick: {}}}", if cause == Cause::LostQuorum { return None } else { 1 }),
-            names => format!("{{group: [{names}]}}"),
+        let selector = match (cause.role(), names("faulty").as_str()) {
+            (Some(role), _) => role.to_owned(),
+            (_, "") if cause == Cause::ClosedUdp => "all".to_owned(),
+            (_, "") if cause == Cause::LostQuorum => return None,
+            (_, "") => "{pick: 1}".to_owned(),
+            (_, names) => format!("{{group: [{names}]}}"),
         };
         let product = software.name().to_lowercase();
-        let preset = match software {
-            Software::Consul | Software::Serf | Software::Memberlist => format!("{product}-lan"),
-            _ => product.clone(),
-        };
-
+        let is_lan = matches!(software, Software::Consul | Software::Serf | Software::Memberlist);
+        let [from, until] = self.period();
+        let length = ((until - from) / SECOND).clamp(10, LONGEST);
+        let mut outages =
+            if cause.is_repeated() { self.outages(cause) } else { vec![(0, Some(length))] };
+        outages.retain(|outage| outage.0 <= length);
+        let end = outages.iter().map(|(start, time)| start + time.unwrap_or(0)).max();
         let mut out = format!(
             "# Created by `wavetank explain` from logs. The cause is `{}`.\n\
              # Logs do not show the settings, so these are the product's defaults.\n\
-             version: 1\nname: incident\nseeds: 10\nduration: {}s\ncluster:\n  preset: {preset}\n  groups:\n",
+             version: 1\nname: incident\nseeds: 10\nduration: {}s\ncluster:\n  preset: {product}{}\n  groups:\n",
             cause.name(),
-            START + length + 120
+            START + length.max(end.unwrap_or(0)) + 120,
+            if is_lan { "-lan" } else { "" },
         );
-        for (name, nodes) in groups.clone() {
+        for (name, nodes) in &groups {
             let _ = writeln!(out, "    - {{name: {name}, nodes: {nodes}}}");
         }
         out += if cause == Cause::WrongKey { "  encryption: v1\n" } else { "" };
-        if has_servers {
+        if matches!(software, Software::Consul | Software::Nomad) {
             let _ = writeln!(out, "  {product}:\n    servers: [{}]", names("server"));
             let assumed = (cause == Cause::HigherTerm).then_some(WITHOUT_PRE_VOTE);
             let release = cluster.release.as_deref().or(assumed);
             let release = release.filter(|text| Release::parse(text, software).is_some());
             out.extend(release.map(|release| format!("    version: \"{release}\"\n")));
+        } else if cause.role().is_some() {
+            return None;
         }
         out += "timeline:\n";
-        for (start, time) in outages.into_iter().filter(|outage| outage.0 <= length) {
-            let has_moved = self.of(&[Conflict]).next().is_some();
-            let template =
-                template.replace("wiped", if has_moved { "wiped, address: new" } else { "wiped" });
+        let has_moved = self.of(&[Conflict]).next().is_some();
+        let event = event.replace("wiped", if has_moved { "wiped, address: new" } else { "wiped" });
+        for (start, time) in outages {
             let event = match time {
-                Some(time) => template.replace("TIME", &format!("{time}s")),
-                None if template.starts_with("restart") => "crash: {nodes: NODES}".to_owned(),
-                None => template.replace("for: TIME, ", ""),
+                Some(time) => event.replace("TIME", &format!("{time}s")),
+                None if event.starts_with("restart") => "crash: {nodes: NODES}".to_owned(),
+                None => event.replace("for: TIME, ", ""),
             };
-            let _ = writeln!(
-                out,
-                "  - {{at: {}s, {}}}",
-                START + start,
-                event.replace("NODES", &selector)
-            );
+            let event = event.replace("NODES", &selector);
+            let _ = writeln!(out, "  - {{at: {}s, {event}}}", START + start);
         }
         Some(out)
     }

@@ -12,10 +12,10 @@ const MAX_NODES: usize = 2;
 const MAX_STEPS: usize = 7;
 
 /// What a message means for its node, or for its writer if it has none. The first matter most.
-const PHRASES: [(Message, &str); 27] = [
+const PHRASES: [(Message, &str); 30] = [
     (Failed, "marked dead"),
     (Suspect, "suspected"),
-    (LeaderTimeout, "lost as the leader"),
+    (LeaderTimeout, "stopped responding as leader"),
     (SteppedDown, "stepped down"),
     (ElectionTimeout, "failed to win an election"),
     (NewLeader, "elected"),
@@ -31,12 +31,15 @@ const PHRASES: [(Message, &str); 27] = [
     (NotVoter, "had no vote"),
     (NoPeers, "had no Raft peers"),
     (Refuted, "refuted a suspicion"),
-    (Misaddressed, "replaced at its address"),
+    (Misaddressed, "lost its address to another process"),
     (DuplicateId, "refused for its node ID"),
     (SyncFailed, "unreachable for a push/pull sync"),
     (JoinFailed, "unreachable for a join"),
     (ResolveFailed, "failed to resolve a name"),
     (RpcFailed, "unreachable for RPCs"),
+    (ReplicationFailed, "unreachable for the leader"),
+    (VoteFailed, "unreachable for a candidate"),
+    (WriteFailed, "unreachable for gossip"),
     (NoServers, "knew no server"),
     (RingQuorumLost, "had too few replicas"),
     (QueueOverflow, "dropped broadcasts"),
@@ -59,9 +62,12 @@ impl Incident<'_> {
     /// Returns the most important events, in the order of time.
     pub fn timeline(&self) -> Vec<Step> {
         let [from, _] = self.period();
-        let failed: BTreeSet<&str> = self.of(&[Failed, Marked]).map(|e| &*e.node).collect();
-        let is_new =
-            |e: &&Event| e.time > from && (e.message != Joined || failed.contains(&*e.node));
+        let failed: BTreeMap<&str, Millis> =
+            self.of(&[Failed, Marked]).rev().map(|e| (&*e.node, e.time)).collect();
+        let is_new = |e: &&Event| match e.message {
+            Joined => failed.get(&*e.node).is_some_and(|failure| e.time >= *failure),
+            _ => e.time > from,
+        };
         let mut steps = Vec::new();
         for (message, phrase) in &PHRASES {
             let kind = std::slice::from_ref(message);
@@ -78,7 +84,7 @@ impl Incident<'_> {
             let step = |subject: &str, events: &[&Event]| Step {
                 period: [times(events).min(), times(events).max()].map(|end| end.unwrap_or(from)),
                 text: format!("{subject} {phrase}"),
-                lines: events.len(),
+                lines: events.iter().map(|event| event.lines).sum(),
                 logs: events.iter().map(|event| event.writer).collect::<BTreeSet<_>>().len(),
             };
             // The node with the fault keeps its own step.
@@ -93,7 +99,13 @@ impl Incident<'_> {
                 );
             } else {
                 let subject = format!("{} nodes", nodes.len());
-                steps.push(step(&subject, &nodes.into_values().flatten().collect::<Vec<_>>()));
+                let events: Vec<_> = nodes.into_values().flatten().collect();
+                let mut step = step(&subject, &events);
+                if step.logs == 1 && self.cluster.writers.len() > 1 {
+                    step.text += ", according to ";
+                    step.text += self.cluster.label(self.cluster.author(events[0]));
+                }
+                steps.push(step);
             }
         }
         steps.truncate(MAX_STEPS);

@@ -46,13 +46,13 @@ Examples:
   wavetank explain my.yaml --node a-03 --about a-30 --at 25s
   wavetank explain my.yaml --seeds 50")]
 pub struct Args {
-    /// Scenario file, built-in scenario, config file or log
-    #[arg(required_unless_present_any = ["preset", "config"])]
+    /// Scenario or log. Also takes a built-in scenario, a config file or a directory of logs
+    #[arg(value_name = "SCENARIO|LOG", required_unless_present_any = ["preset", "config"])]
     pub(super) scenario: Option<String>,
     /// More logs
     #[arg(value_name = "LOG")]
     logs: Vec<String>,
-    /// Write a scenario that reproduces the incident in the logs, and test remedies on it
+    /// Write a scenario that reproduces the logs. Also tests remedies on it
     #[arg(short, long, value_name = "FILE")]
     out: Option<std::path::PathBuf>,
     #[command(flatten)]
@@ -92,7 +92,7 @@ pub struct Args {
 enum Format {
     /// Human-readable text
     Text,
-    /// JSON with the wavetank.explain/1 schema
+    /// JSON with the wavetank.explain/1 schema, or wavetank.logs/1 for logs
     Json,
     /// A sequence diagram of the chain of events
     Svg,
@@ -102,13 +102,17 @@ impl Args {
     /// Returns whether the inputs are logs rather than a scenario.
     #[cfg(feature = "clusters")]
     pub(super) fn has_logs(&self) -> bool {
-        !self.logs.is_empty() || self.scenario.as_deref().is_some_and(super::logs::is_input)
+        self.scenario.iter().chain(&self.logs).any(|input| super::logs::is_input(input))
     }
 }
 
 pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     if !args.logs.is_empty() || args.out.is_some() {
-        let why = "`--out` and several inputs need logs, and a build with all features";
+        let why = match args.out {
+            _ if cfg!(not(feature = "clusters")) => "this build lacks `clusters`, which reads logs",
+            Some(_) => "`--out` writes a scenario for logs, and the input is not a log",
+            None => "`explain` takes one scenario or any number of logs, and these are not logs",
+        };
         return Err(Failure::Usage(why.to_owned()));
     }
     let stop = interrupt::listen();
@@ -193,32 +197,39 @@ pub fn perform(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
 #[cfg(feature = "clusters")]
 pub fn perform_on_logs(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
     use super::logs;
-    if args.format == Format::Svg || args.list || args.problem.is_some() || args.about.is_some() {
-        let why = "`--list`, `--problem`, `--about` and `--format svg` need a scenario, not logs";
+    let has_selection = args.list || args.problem.is_some() || args.about.is_some();
+    if args.format == Format::Svg || has_selection || args.source.has_any_option() {
+        let why = "one of the options needs a scenario, not logs; write one with `--out`";
         return Err(Failure::Usage(why.to_owned()));
     }
     let cluster = logs::read(args.scenario.iter().chain(&args.logs), screen)?;
     let incidents = cluster.incidents();
-    if args.format == Format::Text {
-        screen.print(&logs::text(&cluster, &incidents, screen))?;
-    }
-    let mut reproduction = None;
-    if let Some(out) = &args.out {
-        reproduction =
-            incidents.first().map(wavetank_logs::Incident::reproduce).transpose()?.flatten();
-        let why = "the logs do not say enough to reproduce an incident, so no scenario was written";
-        let found = reproduction.as_ref().ok_or_else(|| Failure::Runtime(why.to_owned()))?;
+    let print =
+        |text: String| if args.format == Format::Text { screen.print(&text) } else { Ok(()) };
+    print(logs::text(&cluster, &incidents, screen))?;
+    let (mut reproduction, mut remedies) = (None, None);
+    if let (Some(out), Some(incident)) = (&args.out, incidents.first()) {
+        let cause = incident.causes[0].name();
+        let why = format!("no scenario was written: `{cause}` depends on facts that logs lack");
+        let found = reproduction.insert(incident.reproduce()?.ok_or(Failure::Runtime(why))?);
         crate::folder::write_new(out, found.scenario.as_bytes())?;
-        if args.format == Format::Text {
-            screen.print(&logs::comparison(found, out, screen))?;
-            if args.remedy_seeds != Some(0) {
-                let scenario = Scenario::raw(&out.display().to_string(), &found.scenario);
-                print_remedies(args, &scenario, screen)?;
-            }
+        print(logs::comparison(found, out, screen))?;
+        if found.is_similar() && args.remedy_seeds != Some(0) && args.budget != Some(0) {
+            let scenario = Scenario::raw(&out.display().to_string(), &found.scenario);
+            let tested = test_remedies(args, &scenario, found.cause.name(), screen)?;
+            print(logs::remedies(tested.as_ref(), screen))?;
+            remedies = tested.and_then(|found| found.remedies);
         }
+    } else if args.out.is_some() {
+        screen.note("there is no incident, so no scenario was written");
     }
     if args.format == Format::Json {
-        screen.print(&logs::as_json(&cluster, &incidents, reproduction.as_ref()))?;
+        screen.print(&logs::as_json(
+            &cluster,
+            &incidents,
+            reproduction.as_ref(),
+            remedies.as_ref(),
+        ))?;
     }
     Ok(Exit::Passed)
 }
@@ -241,21 +252,29 @@ fn investigate(
     Ok(found)
 }
 
-/// Runs a scenario, and prints the tested remedies for its worst problem, or else for its worst
-/// symptom. Prints nothing if it has neither.
+/// Runs a scenario, and tests remedies for the worst problem or symptom that has a cause, or else for
+/// the worst one. Returns `None` if the scenario has neither.
 #[cfg(feature = "clusters")]
-fn print_remedies(args: &Args, scenario: &Scenario, screen: &Screen) -> Result<(), Failure> {
-    let (plan, stop) = (scenario.check()?.plan, Some(interrupt::listen()));
-    let (threads, memory) = args.resources.jobs_and_memory(None, &plan, usize::MAX, screen)?;
+fn test_remedies(
+    args: &Args,
+    scenario: &Scenario,
+    cause: &str,
+    screen: &Screen,
+) -> Result<Option<explain::Explanation>, Failure> {
+    /// The number of problems of each kind whose causes are traced.
+    const TRACED: usize = 3;
+    let (checked, stop) = (scenario.check()?, Some(interrupt::listen()));
+    let (threads, memory) =
+        args.resources.jobs_and_memory(None, &checked.plan, usize::MAX, screen)?;
     let report = progress::with_bar(screen, threads, memory, |options| scenario.run_with(options))?;
-    let problems = explain::problems(&plan, &report);
+    let problems = explain::problems(&checked.plan, &report);
+    let kinds = problems.chunk_by(|a, b| a.kind == b.kind);
+    let mut sample = kinds.flat_map(|kind| kind.iter().take(TRACED));
+    let same = sample.find(|problem| explain::explain(&checked, problem).cause.name == cause);
     let limits = (args.budget.unwrap_or(explain::DEFAULT_BUDGET), args.remedy_seeds);
-    let Some(worst) = problems.iter().find(|p| !p.is_routine && limits.0 > 0) else {
-        return Ok(());
-    };
     let options = Options { threads, memory, stop, progress: None };
-    let found = investigate(scenario, worst, limits, options, screen)?;
-    found.remedies.map_or(Ok(()), |all| screen.print(&all.text(screen.width, screen.color)))
+    let worst = same.or(problems.iter().find(|problem| !problem.is_routine));
+    worst.map(|worst| investigate(scenario, worst, limits, options, screen)).transpose()
 }
 
 /// Explains the first problem.

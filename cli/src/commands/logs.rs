@@ -1,6 +1,8 @@
 //! `wavetank explain LOG...`: finds the cause of an incident in real logs.
 
 use std::{
+    cmp::Reverse,
+    fmt::Display,
     fs::File,
     io::{self, BufRead, BufReader, Read},
     path::{Path, PathBuf},
@@ -8,6 +10,7 @@ use std::{
 
 use serde_json::{Value, json};
 use wavetank::{
+    explain::{Explanation, Remedies},
     reports::{
         document::Table,
         terminal::{TextPage, Tone, style},
@@ -15,8 +18,11 @@ use wavetank::{
     },
     sim_core::outcome::Unit,
 };
-use wavetank_import::{for_each_log, is_archive};
-use wavetank_logs::{Cluster, Incident, Millis, Reader, Reproduction, clock, date, is_log};
+use wavetank_import::{for_each_file, is_archive, is_tar};
+use wavetank_logs::{
+    Cause, Cluster, Event, Incident, Millis, Reader, Reproduction, clock, date, has_timestamps,
+    is_log,
+};
 
 use super::import::files_below;
 use crate::{
@@ -29,30 +35,43 @@ use crate::{
 const BUFFER: usize = 64 << 10;
 /// The number of nodes that a sentence names, and of other incidents that are listed.
 const MAX_NAMES: usize = 3;
+/// The number of unknown errors in JSON.
+const MAX_ERRORS: usize = 100;
+/// The file extensions of archives that Wavetank cannot unpack.
+const UNSUPPORTED: [&str; 4] = ["xz", "zst", "bz2", "zip"];
+
+fn has_log_name(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().contains(".log"))
+}
+
+fn is_unsupported(path: &Path) -> bool {
+    path.extension().is_some_and(|end| UNSUPPORTED.iter().any(|known| end == *known))
+}
+
+/// Returns whether a file is named like a log, is an archive, or starts with text that passes a test.
+fn is_log_file(path: &Path, test: fn(&[u8]) -> bool) -> bool {
+    let mut start = Vec::new();
+    let _ = File::open(path).and_then(|file| file.take(BUFFER as u64).read_to_end(&mut start));
+    has_log_name(path) || is_archive(&start) || is_tar(&start) || test(&start)
+}
+
+/// Returns the logs in a directory. Notes and configurations that only quote log lines are skipped.
+fn logs_below(directory: &Path) -> Vec<PathBuf> {
+    files_below(directory).into_iter().filter(|file| is_log_file(file, has_timestamps)).collect()
+}
 
 /// Returns whether an argument is a log, an archive or a directory of them. For `-`, it looks at
 /// standard input without consuming it.
 pub fn is_input(argument: &str) -> bool {
-    let is_known = |start: &[u8]| is_archive(start) || is_log(start);
-    let is_file = |path: &Path| {
-        let mut start = Vec::new();
-        let read =
-            File::open(path).and_then(|file| file.take(BUFFER as u64).read_to_end(&mut start));
-        read.is_ok() && (is_known(&start) || path.extension().is_some_and(|end| end == "log"))
-    };
+    let is_known = |start: &[u8]| is_archive(start) || is_tar(start) || is_log(start);
     match Path::new(argument) {
-        _ if argument == "-" => io::stdin().lock().fill_buf().is_ok_and(is_known),
-        path if path.is_dir() => {
-            !path.join("report.json").exists() && files_below(path).iter().any(|file| is_file(file))
+        _ if argument == "-" => {
+            io::stdin().lock().fill_buf().is_ok_and(|start| start.is_empty() || is_known(start))
         }
+        path if path.is_dir() => !path.join("report.json").exists() && !logs_below(path).is_empty(),
         // A pipe can be read only once.
-        path => {
-            if path.is_file() {
-                is_file(path)
-            } else {
-                path.starts_with("/dev/fd")
-            }
-        }
+        path if path.starts_with("/dev/fd") && !path.is_file() => true,
+        path => is_unsupported(path) || is_log_file(path, is_log),
     }
 }
 
@@ -62,10 +81,7 @@ pub fn read<'a>(
     screen: &Screen,
 ) -> Result<Cluster, Failure> {
     let below = |argument: &String| match PathBuf::from(argument) {
-        // Notes and configurations can quote log lines.
-        path if path.is_dir() => {
-            files_below(&path).into_iter().filter(|file| is_named_like_log(file)).collect()
-        }
+        path if path.is_dir() => logs_below(&path),
         path => vec![path],
     };
     let paths: Vec<PathBuf> = arguments.flat_map(below).collect();
@@ -75,38 +91,51 @@ pub fn read<'a>(
     for path in &paths {
         let is_stdin = path.as_os_str() == "-";
         let name = if is_stdin { "<stdin>".to_owned() } else { path.display().to_string() };
-        let mut read = || {
-            let input: Box<dyn Read> =
-                if is_stdin { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
-            let mut input = BufReader::with_capacity(BUFFER, bar.wrap_read(input));
-            if is_archive(input.fill_buf()?) {
-                for_each_log(input, |file, log| {
-                    let name = file.map_or(name.clone(), |file| format!("{name}/{file}"));
-                    reader.read(&name, BufReader::new(log))
-                })
-            } else {
-                reader.read(&name, input)
-            }
+        let refuse = |why: &dyn Display| Failure::Usage(format!("cannot read {name}: {why}"));
+        let input: Box<dyn Read> = match path {
+            _ if is_stdin => Box::new(io::stdin()),
+            _ if is_unsupported(path) => return Err(refuse(&"unpack it first")),
+            _ => Box::new(File::open(path).map_err(|error| refuse(&error))?),
         };
-        read().map_err(|error| Failure::Usage(format!("cannot read {name}: {error}")))?;
+        let result = for_each_file(&mut bar.wrap_read(input), &mut |file, content| {
+            let content = BufReader::with_capacity(BUFFER, content);
+            match Path::new(file) {
+                _ if file.is_empty() => reader.read(&name, content)?,
+                path if path.ends_with("agent.json") => reader.read_agent(content),
+                path if has_log_name(path) => reader.read(&format!("{name}/{file}"), content)?,
+                _ => {}
+            }
+            Ok(())
+        });
+        if let Err(error) = result {
+            bar.suspend(|| screen.warning(&format!("skipped the rest of {name}: {error}")));
+        }
     }
     bar.finish_and_clear();
     let cluster = reader.finish();
-    if cluster.events.is_empty() {
-        let why = "the logs have no known message of memberlist, Serf or Raft; check the files and \
-                   their log level (Alertmanager needs --log.level=debug)";
-        return Err(Failure::Usage(why.to_owned()));
-    }
-    Ok(cluster)
+    let why = match cluster.mixed_log() {
+        _ if cluster.events.is_empty() => {
+            "no line is a known message of memberlist, Serf or Raft\n\
+             Check the files and the log level. Alertmanager needs --log.level=debug."
+                .to_owned()
+        }
+        Some(log) => format!(
+            "{} mixes the lines of several nodes\n\
+             Pass one log per node, or use a prefix, such as `kubectl logs --prefix`.",
+            log.file
+        ),
+        None => return Ok(cluster),
+    };
+    Err(Failure::Usage(why))
 }
 
-/// Returns whether a file in a directory is read: one with `log` in its name, or one that is mostly log lines.
-fn is_named_like_log(path: &Path) -> bool {
-    let mut start = Vec::new();
-    let _ = File::open(path).and_then(|file| file.take(BUFFER as u64).read_to_end(&mut start));
-    path.file_name().is_some_and(|name| name.to_string_lossy().contains(".log"))
-        || is_archive(&start)
-        || wavetank_logs::has_timestamps(&start)
+/// Returns a line with its location, without the directory that all inputs share.
+fn quote(cluster: &Cluster, event: &Event) -> String {
+    let file = &cluster.files[event.file];
+    let is_shared =
+        |end: &usize| cluster.files.iter().all(|other| other.starts_with(&file[..*end]));
+    let start = file.rmatch_indices('/').map(|(at, _)| at + 1).find(is_shared).unwrap_or(0);
+    format!("{}:{}: {}", &file[start..], event.line, event.text)
 }
 
 fn names(cluster: &Cluster, nodes: &[&str]) -> String {
@@ -124,6 +153,9 @@ fn next_step(cluster: &Cluster, incident: &Incident<'_>) -> Option<String> {
     let missing = incident.missing_logs();
     let logs = match missing.len() {
         _ if incident.causes.len() == 1 => return None,
+        _ if incident.causes[0] == Cause::InstancesDown => {
+            return Some("the ring page, and the list of running instances".to_owned());
+        }
         1 => format!("the log of {}", names(cluster, &missing)),
         2.. => format!("the logs of {}", names(cluster, &missing)),
         0 if cluster.writers.len() < MAX_NAMES => "the logs of two more nodes".to_owned(),
@@ -135,6 +167,9 @@ fn next_step(cluster: &Cluster, incident: &Incident<'_>) -> Option<String> {
 }
 
 fn period([from, until]: [Millis; 2]) -> String {
+    if until - from < 1000 {
+        return format!("{} {}", date(from), clock(from));
+    }
     let day = if date(from) == date(until) { String::new() } else { format!("{} ", date(until)) };
     format!("{} {} to {day}{}", date(from), clock(from), clock(until))
 }
@@ -147,27 +182,50 @@ fn verdict(cluster: &Cluster, incident: &Incident<'_>) -> String {
     }
 }
 
+/// Returns the lines that say what was read.
+fn header(cluster: &Cluster) -> [String; 2] {
+    let release = cluster.release.as_ref().map(|release| format!(" {release}")).unwrap_or_default();
+    let mut times = cluster.events.iter().filter(|event| !event.is_untimed).map(|event| event.time);
+    let span =
+        times.next().map(|from| format!(", {}", period([from, times.next_back().unwrap_or(from)])));
+    let logs = plural(cluster.writers.len(), "log");
+    let shifted = cluster.writers.iter().filter(|writer| writer.shift != 0);
+    let most = shifted.clone().map(|writer| writer.shift.abs()).max();
+    let shifted: Vec<&str> = shifted.map(|writer| &*writer.name).collect();
+    let shift = most.map(|most| {
+        let time = brief(most as f64 * 1e6, Unit::Nanoseconds);
+        format!(
+            "Shifted the times of {} by up to {time} to align the clocks.",
+            names(cluster, &shifted)
+        )
+    });
+    let skipped =
+        cluster.skipped.iter().map(|other| format!("Skipped the lines of {}.", other.name()));
+    let cut = cluster.cutoff.map(|_| "There were too many events, so only the latest were used.");
+    let notes: Vec<_> = shift.into_iter().chain(skipped).chain(cut.map(str::to_owned)).collect();
+    [
+        format!("{}{release}: {logs}{}", cluster.software.name(), span.unwrap_or_default()),
+        notes.join(" "),
+    ]
+}
+
 /// Renders the worst incident, and lists the others.
 pub fn text(cluster: &Cluster, incidents: &[Incident<'_>], screen: &Screen) -> String {
     let mut page = TextPage::new(screen.width, screen.color);
-    let release = cluster.release.as_ref().map(|release| format!(" {release}")).unwrap_or_default();
-    let span = [cluster.events.first(), cluster.events.last()].map(|e| e.map_or(0, |e| e.time));
-    let span =
-        Some(format!(", {}", period(span))).filter(|_| cluster.has_times()).unwrap_or_default();
-    let logs = plural(cluster.writers.len(), "log");
-    let shifted =
-        cluster.writers.iter().filter(|writer| writer.shift != 0).max_by_key(|w| w.shift.abs());
-    let shifted = shifted.map(|writer| {
-        let time = brief(writer.shift.abs() as f64 * 1e6, Unit::Nanoseconds);
-        format!("Corrected clocks that differ by up to {time}. ")
-    });
-    let cut = cluster.cutoff.map(|_| "There were too many events, so only the latest were used.");
-    page.header(&[
-        format!("{}{release}: {logs}{span}", cluster.software.name()),
-        shifted.unwrap_or_default() + cut.unwrap_or_default(),
-    ]);
+    page.header(&header(cluster));
     let Some(incident) = incidents.first() else {
-        page.conclude(Tone::Plain, "no problem found in these logs");
+        let mut errors = cluster.unknown_errors();
+        if errors.is_empty() {
+            page.conclude(Tone::Plain, "no problem found in these logs");
+        } else {
+            page.heading("Unknown errors");
+            errors.sort_by_key(|event| Reverse(event.lines));
+            for event in errors.iter().take(MAX_NAMES) {
+                page.paragraph(2, style::NONE, &quote(cluster, event));
+            }
+            let lines = plural(errors.iter().map(|event| event.lines).sum::<usize>(), "error line");
+            page.conclude(Tone::Plain, &format!("no known cause fits the {lines} in these logs"));
+        }
         return page.out;
     };
     let nodes = names(cluster, &incident.nodes);
@@ -179,7 +237,7 @@ pub fn text(cluster: &Cluster, incidents: &[Incident<'_>], screen: &Screen) -> S
             &format!("Cause: {}. {}", cause.name(), cause.sentence(&nodes)),
         );
     } else {
-        page.paragraph(0, style::BOLD, "The logs do not decide between these causes:");
+        page.paragraph(0, style::BOLD, "Possible causes (the logs fit all of them):");
         for cause in &incident.causes {
             page.paragraph(
                 2,
@@ -188,8 +246,10 @@ pub fn text(cluster: &Cluster, incidents: &[Incident<'_>], screen: &Screen) -> S
             );
         }
     }
-    page.heading("Timeline");
-    for step in incident.timeline() {
+    for (index, step) in incident.timeline().into_iter().enumerate() {
+        if index == 0 {
+            page.heading("Timeline");
+        }
         let [from, until] = step.period.map(clock);
         let logs = Some(format!(" in {} logs", step.logs)).filter(|_| step.logs > 1);
         let until =
@@ -206,8 +266,7 @@ pub fn text(cluster: &Cluster, incidents: &[Incident<'_>], screen: &Screen) -> S
     }
     page.heading("Evidence");
     for event in &incident.evidence {
-        let file = cluster.writers[event.writer].file.rsplit('/').next().unwrap_or_default();
-        page.paragraph(2, style::NONE, &format!("{file}:{}: {}", event.line, event.text));
+        page.paragraph(2, style::NONE, &quote(cluster, event));
     }
     let others = incidents[1..]
         .iter()
@@ -231,13 +290,35 @@ pub fn text(cluster: &Cluster, incidents: &[Incident<'_>], screen: &Screen) -> S
 pub fn comparison(reproduction: &Reproduction, path: &Path, screen: &Screen) -> String {
     let mut page = TextPage::new(screen.width, screen.color);
     page.line("");
-    page.paragraph(0, style::NONE, &format!("Scenario: {}", path.display()));
+    let cause = reproduction.cause.name();
+    page.paragraph(0, style::NONE, &format!("Scenario: {} ({cause})", path.display()));
     let rows = reproduction.counts.iter().map(|count| {
-        let simulated = format!("{:.0}", count.simulated);
-        vec![count.label.into(), count.observed.to_string().into(), simulated.into()]
+        vec![
+            count.label.into(),
+            count.observed.to_string().into(),
+            count.simulated.to_string().into(),
+        ]
     });
     page.section(&Table::new(&["Log lines", ">observed", ">simulated"], rows));
+    if !reproduction.is_similar() {
+        page.line("");
+        let note = "The scenario does not reproduce these logs, so no remedy was tested. Edit its \
+                    settings and timeline, and then run `wavetank explain` on it.";
+        page.paragraph(0, style::NONE, note);
+    }
     page.out
+}
+
+/// Renders the problem of a reproduction with its remedies.
+pub fn remedies(found: Option<&Explanation>, screen: &Screen) -> String {
+    let mut page = TextPage::new(screen.width, screen.color);
+    page.line("");
+    let Some(Explanation { problem, remedies: Some(remedies), .. }) = found else {
+        page.line("The simulated cluster handled this fault without a problem.");
+        return page.out;
+    };
+    page.paragraph(0, style::NONE, &format!("Simulated result: {}", problem.describe()));
+    page.out + &remedies.text(screen.width, screen.color)
 }
 
 /// Renders all incidents with the `wavetank.logs/1` schema. Times are milliseconds since 1970.
@@ -245,12 +326,14 @@ pub fn as_json(
     cluster: &Cluster,
     incidents: &[Incident<'_>],
     reproduction: Option<&Reproduction>,
+    remedies: Option<&Remedies>,
 ) -> String {
+    let line = |event: &&Event| {
+        let file = &cluster.files[event.file];
+        json!({"file": file, "line": event.line, "time_ms": event.time, "text": event.text})
+    };
     let incident = |incident: &Incident<'_>| {
-        let evidence = incident.evidence.iter().map(|event| {
-            let file = &cluster.writers[event.writer].file;
-            json!({"file": file, "line": event.line, "time_ms": event.time, "text": event.text})
-        });
+        let evidence = incident.evidence.iter().map(line);
         let timeline = incident.timeline().into_iter().map(|step| {
             json!({"period_ms": step.period, "text": step.text, "lines": step.lines, "logs": step.logs})
         });
@@ -266,12 +349,20 @@ pub fn as_json(
         .writers
         .iter()
         .map(|w| json!({"file": w.file, "node": w.name, "shift_ms": w.shift}));
-    let counts = reproduction.iter().flat_map(|all| &all.counts).map(|count| {
-        json!({"message": count.label, "observed": count.observed, "simulated": count.simulated})
+    let reproduction = reproduction.map(|found| {
+        let counts = found.counts.iter().map(|count| {
+            json!({"message": count.label, "observed": count.observed, "simulated": count.simulated})
+        });
+        json!({
+            "cause": found.cause.name(), "is_similar": found.is_similar(),
+            "counts": counts.collect::<Value>(), "remedies": remedies,
+        })
     });
     pretty_json(&json!({
         "schema": "wavetank.logs/1", "product": cluster.software.name().to_lowercase(),
         "release": cluster.release, "logs": logs.collect::<Value>(), "cutoff_ms": cluster.cutoff,
-        "incidents": incidents.iter().map(incident).collect::<Value>(), "counts": counts.collect::<Value>(),
+        "incidents": incidents.iter().map(incident).collect::<Value>(),
+        "unknown_errors": cluster.unknown_errors().iter().take(MAX_ERRORS).map(line).collect::<Value>(),
+        "reproduction": reproduction,
     }))
 }

@@ -7,20 +7,23 @@ mod probes;
 mod raft;
 mod routine;
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{cmp::Reverse, collections::BTreeSet, net::IpAddr};
 
 use wavetank::operator::Message::{self, *};
 
 use crate::{Cause, Cluster, Event, Millis, SECOND, reader::Failure};
 
-/// The time without a sign of trouble that ends an incident.
+/// The time without a symptom that ends an incident.
 const QUIET: Millis = 120 * SECOND;
 /// The time before and after an incident in which routine events can explain it.
 const CONTEXT: Millis = 60 * SECOND;
 const MAX_EVIDENCE: usize = 4;
+const MAX_INCIDENTS: usize = 200;
 
 /// The messages that name their cause, whatever else the logs have.
-const DECISIVE: [(Message, &[Cause]); 4] = [
+const DECISIVE: [(Message, &[Cause]); 6] = [
+    (StartFailed, &[Cause::NoStart]),
+    (DiskFailed, &[Cause::Disk]),
     (BootstrapMode, &[Cause::SeveralBootstrap]),
     (SeveralBootstrap, &[Cause::SeveralBootstrap]),
     (DuplicateId, &[Cause::RefusedMerge]),
@@ -28,8 +31,8 @@ const DECISIVE: [(Message, &[Cause]); 4] = [
 ];
 
 /// The candidates for messages that no rule explains, the most telling message first.
-const REMAINING: [(Message, &[Cause]); 27] = [
-    (SendFailed, &[Cause::OneWay, Cause::Partition]),
+const REMAINING: [(Message, &[Cause]); 30] = [
+    (SendFailed, &[Cause::SendError, Cause::OneWay, Cause::Partition]),
     (ResolveFailed, &[Cause::Discovery]),
     (JoinFailed, &[Cause::FailedJoin]),
     (Undecryptable, &[Cause::WrongKey]),
@@ -51,14 +54,17 @@ const REMAINING: [(Message, &[Cause]); 27] = [
     (NoPath, &[Cause::FailedJoin, Cause::Partition]),
     (RingLeftover, &[Cause::NoAutoForget]),
     (RingQuorumLost, &[Cause::InstancesDown, Cause::NoAutoForget, Cause::SmallRing]),
+    (WriteFailed, &[Cause::Stopped, Cause::Partition, Cause::UnreachableAddress]),
     (RingEmpty, &[Cause::FailedJoin, Cause::Discovery]),
     (NotifyFailed, &[Cause::FailingReceiver]),
     (KeepaliveFailed, &[Cause::Frozen, Cause::Partition]),
     (HeartbeatMissed, &[Cause::Frozen, Cause::Partition, Cause::Stopped]),
     (LockLost, &[Cause::LostQuorum, Cause::Frozen, Cause::Partition]),
+    (CertificateRefused, &[Cause::Certificate]),
+    (Reconnecting, &[Cause::Stopped, Cause::Partition]),
 ];
 
-/// A period of trouble, and its cause.
+/// A period with symptoms, and its cause.
 #[derive(Clone, Debug)]
 pub struct Incident<'a> {
     /// The likely cause, or two or three candidates if the logs cannot decide.
@@ -67,8 +73,8 @@ pub struct Incident<'a> {
     pub nodes: Vec<&'a str>,
     /// The lines that support the cause.
     pub evidence: Vec<&'a Event>,
-    /// The events that are signs of trouble, in the order of time. There is at least one.
-    pub trouble: Vec<&'a Event>,
+    /// The events that are symptoms, in the order of time. There is at least one.
+    pub symptoms: Vec<&'a Event>,
     /// All events from shortly before the first of them to shortly after the last.
     pub(crate) context: &'a [Event],
     pub(crate) cluster: &'a Cluster,
@@ -78,21 +84,31 @@ pub struct Incident<'a> {
 struct Finding<'a>(Vec<Cause>, Vec<&'a str>, &'static [Message]);
 
 impl Cluster {
-    /// Returns the incidents, the worst first. Starts, graceful leaves and restarts are not incidents.
+    /// Returns the 200 worst incidents, the worst first. Starts, graceful leaves and restarts are not
+    /// incidents.
     pub fn incidents(&self) -> Vec<Incident<'_>> {
-        let trouble = routine::trouble(self);
-        let incident = |events: &[_]| Incident::new(self, events).diagnosed();
-        let mut all: Vec<_> =
-            trouble.chunk_by(|a, b| b.time - a.time <= QUIET).filter_map(incident).collect();
+        let mut symptoms = routine::symptoms(self);
+        symptoms.retain(|event| event.message != OtherError);
+        let periods = symptoms.chunk_by(|a, b| b.time - a.time <= QUIET);
+        let mut all: Vec<_> = periods.map(|events| Incident::new(self, events)).collect();
         all.sort_by_cached_key(|incident| {
             let has = |messages| incident.of(messages).next().is_some();
-            Reverse((
-                has(&[ElectionTimeout, NoLeader]),
-                has(&[Failed, Marked]),
-                incident.trouble.len(),
-            ))
+            let count = incident.symptoms.len();
+            Reverse((has(&[ElectionTimeout, NoLeader]), has(&[Failed, Marked]), count))
         });
-        all
+        let worst = all.into_iter().take(MAX_INCIDENTS);
+        worst
+            .filter_map(|whole| whole.of_two_nodes().or_else(|| Some(vec![whole.diagnosed()?])))
+            .flatten()
+            .collect()
+    }
+
+    /// Returns the errors of gossip, Raft or the ring that have no known wording, except for those
+    /// around a start or a stop.
+    pub fn unknown_errors(&self) -> Vec<&Event> {
+        let mut errors = routine::symptoms(self);
+        errors.retain(|event| event.message == OtherError);
+        errors
     }
 }
 
@@ -101,29 +117,33 @@ impl<'a> Incident<'a> {
         // A fault of a server shows in both of its pools.
         let has_lan =
             events.iter().any(|e| !e.is_wan && matches!(e.message, Suspect | UdpFailed | Failed));
-        let trouble = events.iter().copied().filter(|event| !(event.is_wan && has_lan)).collect();
+        let symptoms = events.iter().copied().filter(|event| !(event.is_wan && has_lan)).collect();
         let [from, to] = [events[0].time - CONTEXT, events[events.len() - 1].time + CONTEXT]
             .map(|time| cluster.events.partition_point(|event| event.time < time));
         let (causes, nodes, evidence) = Default::default();
-        Self { causes, nodes, evidence, trouble, context: &cluster.events[from..to], cluster }
+        Self { causes, nodes, evidence, symptoms, context: &cluster.events[from..to], cluster }
     }
 
-    /// Returns the times of the first and the last sign of trouble.
+    /// Returns the times of the first and the last symptom.
     pub fn period(&self) -> [Millis; 2] {
-        [self.trouble[0].time, self.trouble[self.trouble.len() - 1].time]
+        [self.symptoms[0].time, self.symptoms[self.symptoms.len() - 1].time]
     }
 
-    /// Returns the nodes of the cause whose logs are missing.
+    /// Returns the nodes whose logs are missing: those of the cause, or else one that suspected them.
     pub fn missing_logs(&self) -> Vec<&'a str> {
-        self.nodes.iter().copied().filter(|node| !self.has_log(node)).collect()
+        let is_missing = |node: &&str| !self.has_log(node);
+        let mut nodes: Vec<_> = self.nodes.iter().copied().filter(is_missing).collect();
+        let source = self.of(&[Refuted]).map(|event| &*event.node).find(is_missing);
+        nodes.extend(source.filter(|_| nodes.is_empty() && !self.nodes.is_empty()));
+        nodes
     }
 
-    /// Returns the signs of trouble with one of these messages.
+    /// Returns the symptoms with one of these messages.
     pub(crate) fn of<'b>(
         &'b self,
         messages: &'b [Message],
     ) -> impl DoubleEndedIterator<Item = &'a Event> + Clone + 'b {
-        self.trouble.iter().copied().filter(|event| messages.contains(&event.message))
+        self.symptoms.iter().copied().filter(|event| messages.contains(&event.message))
     }
 
     /// Like [`Self::of`], but includes the routine events.
@@ -142,10 +162,26 @@ impl<'a> Incident<'a> {
         self.cluster.writers.iter().any(|writer| writer.name == node)
     }
 
+    /// Splits the incident if two nodes had different faults at the same time.
+    fn of_two_nodes(&self) -> Option<Vec<Self>> {
+        let nodes = probes::two_centers(self).filter(|_| raft::diagnose(self).is_none())?;
+        let part = |[own, other]: [&str; 2]| {
+            let has = |event: &Event, node| event.node == node || self.author(event) == node;
+            let all = self.symptoms.iter().copied();
+            let events: Vec<_> = all.filter(|e| has(e, own) && !has(e, other)).collect();
+            Self::new(self.cluster, &events).diagnosed()
+        };
+        let [a, b] = [part(nodes)?, part([nodes[1], nodes[0]])?];
+        let is_distinct = a.causes.iter().all(|cause| !b.causes.contains(cause));
+        (is_distinct && a.nodes == [nodes[0]] && b.nodes == [nodes[1]]).then(|| vec![a, b])
+    }
+
     fn diagnosed(mut self) -> Option<Self> {
         let Finding(causes, mut nodes, messages) = self
             .listed(&DECISIVE)
             .or_else(|| self.mismatch())
+            .or_else(|| self.certificate())
+            .or_else(|| self.local_address())
             .or_else(|| raft::diagnose(&self))
             .or_else(|| self.identity())
             .or_else(|| {
@@ -159,7 +195,8 @@ impl<'a> Incident<'a> {
         let is_about = |e: &&Event| nodes.contains(&&*e.node) || nodes.contains(&self.author(e));
         let first = |message: &Message| {
             let wanted = std::slice::from_ref(message);
-            let mut all = self.of(wanted).chain(self.around(wanted).rev());
+            let is_late = |e: &&Event| *message != Started || e.time >= self.period()[0];
+            let mut all = self.of(wanted).chain(self.around(wanted).rev().filter(is_late));
             all.clone().find(is_about).or_else(|| all.next())
         };
         let mut evidence: Vec<_> = messages.iter().filter_map(first).take(MAX_EVIDENCE).collect();
@@ -173,20 +210,68 @@ impl<'a> Incident<'a> {
         table.iter().find_map(|(message, causes)| {
             let messages = std::slice::from_ref(message);
             let event = self.of(messages).next()?;
-            Some(Finding(causes.to_vec(), vec![&event.node], messages))
+            Some(Finding(
+                self.narrowed(event).unwrap_or(causes).to_vec(),
+                vec![&event.node],
+                messages,
+            ))
         })
+    }
+
+    /// Returns the causes of a line whose details rule out some of those of its message.
+    fn narrowed(&self, event: &Event) -> Option<&'static [Cause]> {
+        let has_peers = || self.around(&[Syncing]).any(|other| other.writer == event.writer);
+        Some(match (event.message, event.failure) {
+            (SendFailed, Failure::Other) => &[Cause::SendError],
+            (ReplicationFailed | WriteFailed, Failure::Refused) => &[Cause::Stopped],
+            (ReplicationFailed, Failure::Unreachable) => {
+                &[Cause::Stopped, Cause::Partition, Cause::BlockedRpc]
+            }
+            // Alertmanager keeps dialing a peer that it has lost.
+            (JoinFailed, Failure::Unreachable | Failure::Refused) if has_peers() => {
+                &[Cause::Stopped, Cause::Partition]
+            }
+            (RingQuorumLost, _) if !event.value.is_empty() => {
+                &[Cause::InstancesDown, Cause::NoAutoForget]
+            }
+            _ => return None,
+        })
+    }
+
+    /// Finds RPC connections that fail for their certificates.
+    fn certificate(&self) -> Option<Finding<'a>> {
+        const CALLS: &[Message] = &[CertificateRefused, VoteFailed, ReplicationFailed, RpcFailed];
+        // The side whose certificate is refused may only see the connection close.
+        let has_refusal = self.of(&[CertificateRefused]).next().is_some();
+        let is_refused = |call: &Event| {
+            call.failure == Failure::Tls || has_refusal && call.failure == Failure::Other
+        };
+        self.of(&CALLS[1..])
+            .any(is_refused)
+            .then(|| Finding(vec![Cause::Certificate], vec![], CALLS))
+    }
+
+    /// Finds a node that advertises an address of its own host to nodes on other hosts.
+    fn local_address(&self) -> Option<Finding<'a>> {
+        const CALLS: &[Message] = &[VoteFailed, ReplicationFailed, SyncFailed, Failed, WriteFailed];
+        let ip = |event: &Event| event.address.parse::<IpAddr>().ok();
+        let is_local = |ip: IpAddr| ip.is_loopback() || ip.is_unspecified();
+        let local = self.of(CALLS).find(|event| ip(event).is_some_and(is_local))?;
+        let mut members = self.around(&[Joined, Follower]).filter_map(ip);
+        let found = Finding(vec![Cause::UnreachableAddress], vec![&local.node], CALLS);
+        members.any(|ip| !is_local(ip)).then_some(found)
     }
 
     /// Finds a node whose key or label differs from the others'.
     fn mismatch(&self) -> Option<Finding<'a>> {
         let is_key = |e: &&Event| e.message == Undecryptable || e.failure == Failure::Key;
-        let keys: Vec<_> = self.trouble.iter().copied().filter(is_key).collect();
+        let keys: Vec<_> = self.symptoms.iter().copied().filter(is_key).collect();
         let (cause, events, messages): (_, _, &[_]) = if keys.is_empty() {
             (Cause::WrongLabel, self.of(&[WrongLabel]).collect(), &[WrongLabel, Suspect])
         } else {
             (Cause::WrongKey, keys, &[Undecryptable, JoinFailed, FallbackFailed])
         };
-        // A few stray packets, as from a port scanner, do not explain other trouble.
+        // A few stray packets, as from a port scanner, do not explain other symptoms.
         let is_member = |event: &&Event| self.cluster.members.contains(&event.node);
         if events.is_empty()
             || !events.iter().any(is_member) && 2 * events.len() < self.of(&[Suspect]).count()

@@ -37,6 +37,25 @@ pub(super) fn center<'a>(pairs: &[[&'a str; 2]]) -> Option<&'a str> {
         .map(|(node, _)| node)
 }
 
+/// Returns two nodes that nearly all failed probes involve, if neither is enough.
+pub(super) fn two_centers<'a>(incident: &Incident<'a>) -> Option<[&'a str; 2]> {
+    let pairs: Vec<_> = incident.of(FAILED).map(|e| [incident.author(e), &*e.node]).collect();
+    let most = |skipped: &str| {
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+        for [_, peer] in pairs.iter().filter(|pair| !pair.contains(&skipped)) {
+            *counts.entry(peer).or_default() += 1;
+        }
+        counts.into_iter().max_by_key(|(_, count)| *count).filter(|(_, count)| *count >= 2)
+    };
+    let first = most("")?.0;
+    let nodes = [first, most(first)?.0];
+    let others = pairs.iter().filter(|pair| !nodes.iter().any(|node| pair.contains(node))).count();
+    let is_needed = pairs.iter().any(|pair| pair[1] == first && pair[0] != nodes[1]);
+    // Among few nodes, any two are part of most probes.
+    (20 * others <= pairs.len() && is_needed && incident.cluster.members.len() >= 5)
+        .then_some(nodes)
+}
+
 pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let pair = |event: &'a Event| [incident.author(event), &*event.node];
     let mut pairs: Vec<_> = incident.of(FAILED).map(pair).collect();
@@ -71,7 +90,7 @@ fn is_constant(incident: &Incident<'_>, events: &[&Event], probes: f64) -> bool 
 struct Suspected<'a, 'b> {
     incident: &'b Incident<'a>,
     node: &'a str,
-    /// The signs of trouble in its own log, and those about it in other logs.
+    /// The symptoms in its own log, and those about it in other logs.
     own: Vec<&'a Event>,
     about: Vec<&'a Event>,
 }
@@ -82,7 +101,7 @@ fn only<'a>(events: &[&'a Event], message: Message) -> Vec<&'a Event> {
 
 impl<'a, 'b> Suspected<'a, 'b> {
     fn new(incident: &'b Incident<'a>, node: &'a str) -> Self {
-        let all = incident.trouble.iter().copied();
+        let all = incident.symptoms.iter().copied();
         let (own, mut about): (_, Vec<_>) = all.partition(|event| incident.author(event) == node);
         about.retain(|event| event.node == node);
         Self { incident, node, own, about }
@@ -110,7 +129,11 @@ impl<'a, 'b> Suspected<'a, 'b> {
                 &[Suspect, ReplicationFailed, SyncFailed, VoteFailed, Failed, Started],
             );
         } else if let [first, _, _, ..] = only(&self.own, SendFailed)[..] {
-            let cause = if first.value.contains("not permitted") { OneWay } else { Partition };
+            let cause = match first.failure {
+                Failure::Denied => OneWay,
+                Failure::Unreachable => Partition,
+                _ => SendError,
+            };
             return self.found(&[cause], &[SendFailed, Suspect, Refuted, Failed]);
         } else if udp >= 5 && is_constant(self.incident, &only(&self.own, UdpFailed), 1.0) {
             // One lost TCP packet is then enough for a suspicion, which it cannot refute over UDP.
@@ -190,7 +213,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
         relapses >= 2 && 2 * relapses >= refuted.len()
     }
 
-    /// Returns whether the node's process started again after the first sign of trouble.
+    /// Returns whether the node's process started again after the first symptom.
     fn has_restarted(&self) -> bool {
         let [from, until] = self.incident.period();
         let first = self.about.first().map_or(from, |event| event.time);
@@ -209,7 +232,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
         })
     }
 
-    /// Returns whether the trouble began when the node first joined.
+    /// Returns whether the symptoms began when the node first joined.
     fn fails_since_join(&self) -> bool {
         let mut joins = self
             .incident
@@ -279,6 +302,8 @@ impl<'a, 'b> Suspected<'a, 'b> {
     fn seen_from_outside(&self) -> Finding<'a> {
         if !only(&self.about, Refuted).is_empty() {
             self.found(&[OneWay, Partition, Latency], &[Suspect, Refuted, Failed])
+        } else if only(&self.about, Suspect).is_empty() && only(&self.about, Failed).len() >= 3 {
+            self.found(&[OneWay, Frozen, Stopped], &[Marked, Failed])
         } else if only(&self.about, Suspect).is_empty() {
             self.found(&[Stopped, Frozen, Partition], &[Marked, Failed])
         } else if self.fails_since_join() && self.has_returned() {
@@ -356,7 +381,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
 
 /// Diagnoses failed probes that have no node in common.
 fn widespread<'a>(incident: &Incident<'a>, pairs: &[[&'a str; 2]]) -> Finding<'a> {
-    let [suspects, udp] = [Suspect, UdpFailed].map(|message| only(&incident.trouble, message));
+    let [suspects, udp] = [Suspect, UdpFailed].map(|message| only(&incident.symptoms, message));
     let writers: BTreeSet<&str> = pairs.iter().map(|pair| pair[0]).collect();
     let peers: BTreeSet<&str> = pairs.iter().map(|pair| pair[1]).collect();
     let whole = |causes: &[Cause], messages| Finding(causes.to_vec(), Vec::new(), messages);
@@ -376,7 +401,7 @@ fn widespread<'a>(incident: &Incident<'a>, pairs: &[[&'a str; 2]]) -> Finding<'a
         }
         return Finding(causes, peers.into_iter().collect(), DOWN);
     }
-    let silent = Suspected::failures(&incident.trouble, Failure::Silent);
+    let silent = Suspected::failures(&incident.symptoms, Failure::Silent);
     match smaller_side(pairs) {
         Some(side) if 5 * (udp.len() + silent) < suspects.len() => {
             Finding(vec![Partition], side, DOWN)

@@ -32,7 +32,7 @@ fn leader<'a>(incident: &Incident<'a>) -> Option<&'a str> {
     lost.or_else(known).map(|event| &*event.node)
 }
 
-/// Renames a fault of one node if that node was the leader and lost its office.
+/// Renames a fault of one node if that node was the leader and lost leadership.
 pub(super) fn of_leader<'a>(incident: &Incident<'a>, mut found: Finding<'a>) -> Finding<'a> {
     let [from, _] = incident.period();
     let has_successor = incident
@@ -173,7 +173,7 @@ fn no_quorum<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
 fn is_only_survivor(incident: &Incident<'_>) -> bool {
     let voters: BTreeSet<&str> = incident.of(&[VoteFailed]).map(|event| &*event.node).collect();
     let is_silent = |voter: &&str| {
-        incident.has_log(voter) && incident.trouble.iter().all(|e| incident.author(e) != *voter)
+        incident.has_log(voter) && incident.symptoms.iter().all(|e| incident.author(e) != *voter)
     };
     !voters.is_empty() && voters.iter().all(is_silent)
 }

@@ -1,4 +1,4 @@
-//! Tells signs of trouble from the errors that every start, leave and restart logs.
+//! Tells symptoms from the errors that every start, leave and restart logs.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,8 +26,21 @@ fn previous(times: &[Millis], time: Millis) -> Option<Millis> {
     times[..times.partition_point(|other| *other <= time)].last().copied()
 }
 
-/// Returns the events that are signs of trouble.
-pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
+impl Event {
+    /// Returns whether a healthy cluster logs this message.
+    #[rustfmt::skip]
+    pub(crate) const fn is_routine(&self) -> bool {
+        matches!(
+            self.message,
+            Joined | Gone | Left | Moved | Rejoining | Started | Stopping | Release | Server | NewLeader
+                | NewId | Bootstrapped | BootstrapDisabled | BootstrapMode | Follower | Elected
+                | InitialConfiguration | NewConfiguration | OwnName | OwnAddress | Syncing
+        )
+    }
+}
+
+/// Returns the events that are symptoms.
+pub fn symptoms<'a>(cluster: &'a Cluster) -> Vec<&'a Event> {
     let times = |messages: &[_]| -> Vec<Millis> {
         cluster.events.iter().filter(|e| messages.contains(&e.message)).map(|e| e.time).collect()
     };
@@ -58,12 +71,16 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
     changes.sort_unstable();
     let bootstrappers = cluster.events.iter().filter(|event| event.message == BootstrapMode);
     let bootstrappers: BTreeSet<_> = bootstrappers.map(|event| cluster.author(event)).collect();
-    let mut peers = vec![Vec::new(); cluster.writers.len()];
+    // The times at which each writer saw another node join, in the LAN pool and in the WAN pool.
+    let mut peers = vec![[Vec::new(), Vec::new()]; cluster.writers.len()];
     for event in
         cluster.events.iter().filter(|e| e.message == Joined && e.node != cluster.author(e))
     {
-        peers[event.writer].push(event.time);
+        peers[event.writer][usize::from(event.is_wan)].push(event.time);
     }
+    let failed = cluster.events.iter().filter(|event| event.message == Failed);
+    let mut listed: BTreeSet<&str> = failed.map(|event| &*event.node).collect();
+    let transitions = times(&[Started, Stopping, Left, InitialConfiguration]);
 
     let is_planned = |node: &str, time| {
         planned.get(node).is_some_and(|all| all.iter().any(|period| period.contains(&time)))
@@ -88,24 +105,26 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
         };
         previous(&changes, time).is_some_and(is_short)
     };
-    let is_trouble = |event: &&Event| {
+    let is_symptom = |event: &&'a Event| {
         let (writer, time) = (&cluster.writers[event.writer], event.time);
         let (start, is_starting) = (start_of(event), is_starting(event));
         let is_excused = || is_planned(&event.node, time) || is_planned(&writer.name, time);
         match event.message {
-            Joined | Gone | Left | Moved | Rejoining | Stopping | Release | Server | NewLeader
-            | NewId | Bootstrapped | BootstrapDisabled | Follower | Elected
-            | InitialConfiguration | NewConfiguration | OwnName | OwnAddress | Syncing => false,
+            _ if event.is_routine() && !matches!(event.message, Started | BootstrapMode) => false,
+            OtherError => previous(&transitions, time).is_none_or(|last| time - last > SETTLING),
+            // Serf logs this for days after a failure.
+            Reconnecting => !event.is_wan && listed.insert(&event.node) && !is_excused(),
             BootstrapMode => bootstrappers.len() > 1,
             // The line does not name the follower.
             ContactFailed => {
                 previous(&changes, time).is_none_or(|change| time - change > FIRST_ELECTION)
             }
             Started => start > writer.starts.first().copied() && !is_excused(),
-            Undecryptable | WrongLabel | DuplicateId | SeveralBootstrap => true,
+            Undecryptable | WrongLabel | DuplicateId | SeveralBootstrap | StartFailed => true,
             _ if event.failure == Failure::Key => true,
             JoinFailed | ResolveFailed => {
-                next(&peers[event.writer], start.unwrap_or(Millis::MIN)).is_none()
+                let joins = &peers[event.writer][usize::from(event.is_wan)];
+                next(joins, start.unwrap_or(Millis::MIN)).is_none()
             }
             NoServers => !is_starting || start.is_some_and(|start| recurs(&serverless, start)),
             LeaderTimeout if !event.node.is_empty() => !is_excused() && !is_handover(time),
@@ -118,7 +137,7 @@ pub fn trouble(cluster: &Cluster) -> Vec<&Event> {
             _ => !is_excused(),
         }
     };
-    cluster.events.iter().filter(is_trouble).collect()
+    cluster.events.iter().filter(is_symptom).collect()
 }
 
 /// Returns the periods in which each node was down on purpose: from a graceful leave, or from a

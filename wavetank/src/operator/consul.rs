@@ -257,7 +257,7 @@ fn body_line(body: Body) -> Option<(Level, String)> {
         Body::RemovingServer(l) => Info "autopilot: Attempting removal of failed server node: name={}", l.about;
         Body::CleanupDenied(_) => Warn "autopilot: Failed to remove dead servers: too few voters would remain";
         Body::ServerLeaving(_) => Info "server: {}", Message::Stopping.worded("server", &[]);
-        Body::KeepAliveFailed(_) => Err "yamux: {}: i/o deadline reached", Message::KeepaliveFailed.text(&[]);
+        Body::KeepAliveFailed(_) => Err "{}: i/o deadline reached", Message::KeepaliveFailed.text(&[]);
         Body::WriteFailed(l) => Err "agent: RPC failed: error=\"{}\"", rpc_error(l.error);
         Body::CheckChanged(l) if l.status == Health::Passing => Info "agent: Check is now passing: check=service:{}", l.service;
         Body::CheckChanged(l) => Warn "agent: Check is now {}: check=service:{}", l.status.name(), l.service;

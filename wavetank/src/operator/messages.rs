@@ -77,7 +77,9 @@ messages! {
         "Failed TCP fallback ping: {error}",
     ]
     /// The writer's own host refused to send a UDP packet.
-    SendFailed Err "memberlist" ["sendto: {value}"]
+    SendFailed Err "memberlist" ["sendto: {error}", "write udp: {error}"]
+    /// dskit, which sends each packet over TCP, could not send one.
+    WriteFailed Warn "memberlist" ["WriteTo failed addr={address} err=\"{error}\""]
     /// A push/pull sync starts, which shows that gossip is logged.
     Syncing Debug "memberlist" ["Initiating push/pull sync with"]
     /// A periodic push/pull sync failed.
@@ -86,7 +88,10 @@ messages! {
         "Bulk sync to node {node} {error}",
     ]
     /// A join through one address failed.
-    JoinFailed Debug "memberlist" ["Failed to join {address}: {error}"]
+    JoinFailed Debug "memberlist" [
+        "Failed to join {address}: {error}",
+        "received invalid msgType ({_}), expected pushPullMsg (6) from={address}",
+    ]
     /// The name of a seed did not resolve.
     ResolveFailed Warn "memberlist" ["Failed to resolve {value}: {error}", "IP Addr lookup for peer {value}: {error}"]
     /// A packet or connection has another key, or none.
@@ -111,12 +116,15 @@ messages! {
     HandlerQueueFull Warn "memberlist" ["handler queue full, dropping message"]
     /// A push/pull sync exceeds its size limit.
     StateTooLarge Err "memberlist" ["state is larger than limit"]
+    /// The process could not open its gossip port, or has no address to advertise.
+    StartFailed Err "memberlist" ["failed to create memberlist: {error}"]
 
     /// A node joined or returned. A process logs itself first.
     Joined Info "serf" [
         "EventMemberJoin: {node} {address}",
         "NotifyJoin node={node} addr={address}",
         "Node {node}/{address}, joined gossip cluster",
+        "Node join event for {node}/{address}",
     ]
     /// The writer considers a node dead.
     Failed Info "serf" ["EventMemberFailed: {node} {address}"]
@@ -129,6 +137,8 @@ messages! {
     Left Info "serf" ["EventMemberLeave: {node} {address}"]
     /// The snapshot of the writer's last process has a node at an address.
     Rejoining Info "serf" ["Attempting re-join to previously known node: {node}: {address}"]
+    /// The writer still lists a node as failed.
+    Reconnecting Info "serf" ["attempting reconnect to {node} {address}"]
     /// Broadcasts are dropped because too many are queued.
     QueueOverflow Warn "serf" [
         "queue depth ({value}) exceeds limit",
@@ -162,19 +172,40 @@ messages! {
     /// The writer's release.
     Release Info "agent" ["Version: {value}", "version=\"(version={value},"]
     /// The writer's name.
-    OwnName Info "agent" ["Node name: '{node}'", "Using memberlist cluster node name name={node}"]
+    OwnName Info "agent" [
+        "Node name: '{node}'",
+        "Using memberlist cluster node name name={node}",
+        "NetworkDB stats {_}({node}) - ",
+    ]
     /// The writer's address.
     OwnAddress Info "agent" ["Cluster Addr: {address} (LAN"]
     /// An agent has no server that leads.
     NoLeader Err "agent" ["No cluster leader"]
     /// A client knows no server.
-    NoServers Err "agent" ["No known Consul servers"]
+    NoServers Err "agent" [
+        "No known Consul servers",
+        "manager: no servers available",
+        "server_mgr: no servers available",
+        "error discovering nomad servers",
+    ]
     /// An agent could not connect to a server's RPC port.
     RpcFailed Err "agent" ["failed to get conn: {error}"]
+    /// A server refused the certificate of an RPC connection.
+    CertificateRefused Err "server" [
+        "failed certificate validation",
+        "tls: failed to verify client",
+    ]
     /// A server's RPC connection was silent.
-    KeepaliveFailed Err "yamux" ["keepalive failed"]
+    KeepaliveFailed Err "yamux" ["yamux: keepalive failed"]
     /// The WAN pool has no live server of a datacenter.
-    NoPath Warn "server" ["no path was found", "no path found", "No path to datacenter"]
+    NoPath Warn "server" [
+        "RPC request for DC is currently failing as no path was found",
+        "RPC request for DC {_}, no path found",
+        "RPC request for unknown DC",
+        "RPC request to DC is currently failing",
+        "Remote DC has no server currently reachable",
+        "No path to datacenter",
+    ]
     /// A member is a server.
     Server Info "server" [
         "Adding LAN server: server=\"{node} (Addr",
@@ -215,7 +246,10 @@ messages! {
         "leadership lost, stopping active operation",
         "demoted self because DCS is not accessible",
         "Error communicating with DCS",
-        "invalid session",
+        "500 invalid session",
+        "InvalidSession: ",
+        "rpc error making call: invalid session",
+        "ERROR: get_cluster",
     ]
 
     /// The Raft configuration with which a server starts. It is empty without data.
@@ -265,15 +299,21 @@ messages! {
     /// A server campaigns while the writer has a leader.
     VoteRefused Warn "raft" [
         "rejecting vote request since we have a leader: from={address}",
+        "rejecting pre-vote request since we have a leader: from={address}",
         "Rejecting vote request from {address} since we have a leader",
     ]
     /// A server that was removed still campaigns.
-    CandidateRemoved Warn "raft" ["rejecting vote request since node is not in configuration: from={address}"]
+    CandidateRemoved Warn "raft" [
+        "rejecting vote request since node is not in configuration: from={address}",
+        "rejecting pre-vote request since node is not in configuration: from={address}",
+    ]
     /// A follower's higher term deposes the writer.
     NewerTerm Err "raft" [
         "peer has newer term, stopping replication: peer=\"{address}\"",
         "peer {address} has newer term",
     ]
+    /// The writer could not write its Raft log.
+    DiskFailed Err "raft" ["failed to append to logs", "failed to commit logs"]
     /// The writer has an empty Raft configuration.
     NoPeers Warn "raft" ["no known peers, aborting election", "EnableSingleNode disabled, and no known peers"]
     /// The writer has no vote.
@@ -295,9 +335,20 @@ messages! {
     /// The ring has no instance.
     RingEmpty Warn "ring" ["empty ring"]
     /// The ring has an instance of another product.
-    RingForeign Warn "ring" ["unknown service cortex.Ingester", "unknown service logproto."]
+    RingForeign Warn "ring" [
+        "unknown service cortex.Ingester",
+        "unknown service logproto.",
+        "unknown service tempopb.",
+        // Only Loki logs this.
+        "autoforget removed ingester tempo-",
+        "autoforget removed ingester mimir-",
+        "autoforget removed ingester cortex-",
+    ]
     /// An Alertmanager's notification failed and will be retried.
     NotifyFailed Warn "dispatcher" ["Notify attempt failed, will retry later"]
+
+    /// An error of gossip, Raft or the ring that has none of the other wordings.
+    OtherError Err "agent" ["[ERR", "level=error", "level\":\"error"]
 }
 
 impl Message {

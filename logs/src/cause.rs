@@ -119,8 +119,13 @@ impl Cause {
     pub fn sentence(self, nodes: &str) -> String {
         let sentence = self.texts()[1]
             .replace("leader NODE", if nodes.is_empty() { "leader" } else { "leader NODE" });
-        let unknown = if sentence.starts_with("NODE") { "A node" } else { "a node" };
-        sentence.replace("NODE", if nodes.is_empty() { unknown } else { nodes })
+        let nodes = match (nodes, sentence.starts_with("NODE")) {
+            ("", true) => "A node",
+            ("", false) => "a node",
+            ("this node", true) => "This node",
+            _ => nodes,
+        };
+        sentence.replace("NODE", nodes)
     }
 
     /// Returns what confirms or fixes the cause, outside the logs.

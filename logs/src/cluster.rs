@@ -61,6 +61,9 @@ impl Cluster {
             servers,
         };
         cluster.mark_wan();
+        if cluster.has_ring() {
+            cluster.events.iter_mut().for_each(|event| remove_random_suffix(&mut event.node));
+        }
         cluster.find_starts();
         cluster.align_clocks();
         cluster.events.sort_by_key(|event| event.time);
@@ -73,10 +76,20 @@ impl Cluster {
         &self.writers[event.writer].name
     }
 
-    /// Returns a node's name for people. Alertmanager's names are random, so it uses the log's name.
+    /// Returns a node's name for people. Alertmanager and Docker have random names, so it uses the
+    /// name of the node's log, or else its address.
     pub fn label<'a>(&'a self, node: &'a str) -> &'a str {
-        let writer = self.writers.iter().find(|writer| writer.name == node);
-        writer.filter(|_| self.software == Software::Alertmanager).map_or(node, |own| &own.label)
+        if !matches!(self.software, Software::Alertmanager | Software::Docker) {
+            return node;
+        }
+        let log = self.writers.iter().find(|writer| writer.name == node).map(|own| &own.label);
+        let joined = || self.events.iter().find(|e| e.message == Message::Joined && e.node == node);
+        log.or_else(|| Some(&joined()?.address)).map_or(node, String::as_str)
+    }
+
+    /// Returns whether the product is built on dskit.
+    pub(crate) const fn has_ring(&self) -> bool {
+        matches!(self.software, Software::Mimir | Software::Loki | Software::Tempo)
     }
 
     /// Returns whether the logs have timestamps.
@@ -162,10 +175,14 @@ impl Cluster {
         let mut logs: Vec<_> = self.events.chunk_by_mut(|a, b| a.writer == b.writer).collect();
         logs.sort_by_key(|events| Reverse(events.len()));
         let end = logs.first().and_then(|events| self.writers[events[0].writer].end);
+        let mut names: BTreeMap<String, usize> = BTreeMap::new();
+        self.writers.iter().for_each(|own| *names.entry(own.name.clone()).or_default() += 1);
         let mut known: BTreeMap<(Message, String), Vec<Millis>> = BTreeMap::new();
         for events in logs {
             let writer = &mut self.writers[events[0].writer];
-            let changes = changes(writer, events);
+            let mut changes = changes(writer, events);
+            // The joins of two processes with one name cannot be told apart.
+            changes.retain(|((_, node), _)| names.get(node).is_none_or(|count| *count == 1));
             let differences = changes.iter().flat_map(|(key, time)| {
                 known.get(key).into_iter().flatten().map(move |other| other - time)
             });
@@ -283,6 +300,14 @@ impl Cluster {
     }
 }
 
+/// Removes what dskit appends to the host name at each start: a dash and eight hex digits.
+fn remove_random_suffix(name: &mut String) {
+    let is_random = |end: &str| end.len() == 8 && end.bytes().all(|byte| byte.is_ascii_hexdigit());
+    if name.rsplit_once('-').is_some_and(|(_, end)| is_random(end)) {
+        name.truncate(name.len() - 9);
+    }
+}
+
 /// Returns the changes in a log that other nodes log at the same time.
 fn changes(writer: &Writer, events: &[Event]) -> Vec<((Message, String), Millis)> {
     use Message::{Failed, Gone, Joined, Left, NewLeader, Refuted, Started};
@@ -293,9 +318,11 @@ fn changes(writer: &Writer, events: &[Event]) -> Vec<((Message, String), Millis)
         let node = match message {
             Joined if *node == writer.name => {
                 is_alone = true;
+                all.push(((Joined, node.clone()), *time));
                 continue;
             }
             Joined if is_alone => {
+                all.pop_if(|(_, start)| *time - *start <= SAME_TIME);
                 (is_alone, joined) = (false, *time);
                 mentioned.insert(node);
                 &writer.name
@@ -332,10 +359,16 @@ fn most_common_difference(mut all: Vec<Millis>, guess: Millis) -> Millis {
         &all[from..to]
     };
     let rank = |some: &&[Millis]| (some.len(), Reverse((some[0] - guess).abs()));
+    // Logs are usually collected at the same time, so a shift should bring their ends closer.
+    let is_likely = |difference: Millis| (difference - guess).abs() < guess.abs();
     let difference = match all.iter().map(|d| near(*d)).max_by_key(rank) {
         // A node that was isolated learns of a change late, so one match proves little.
-        Some(best) if best.len() > 2 * near(0).len() + 1 => best[best.len() / 2],
-        Some([only]) if only.abs() > 600 * SECOND && (only - guess).abs() < only.abs() => *only,
+        Some(best)
+            if best.len() > 2 * near(0).len() + 1 && (best.len() > 4 || is_likely(best[0])) =>
+        {
+            best[best.len() / 2]
+        }
+        Some([only]) if only.abs() > 600 * SECOND && is_likely(*only) => *only,
         _ => 0,
     };
     let zone = (difference + ZONE / 2).div_euclid(ZONE) * ZONE;

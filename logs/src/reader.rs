@@ -33,6 +33,8 @@ pub enum Failure {
     Unreachable,
     /// The host accepted the connection, and the process did not answer.
     Silent,
+    /// The other side closed the connection.
+    Closed,
     /// The writer's own firewall dropped the packet.
     Denied,
     /// One side did not accept the other's certificate.
@@ -53,6 +55,7 @@ impl Failure {
             () if has("not permitted") && !has("dial tcp") => Self::Denied,
             () if has("dial tcp") || has("unreachable") || has("no route") => Self::Unreachable,
             () if has("read tcp") && has("i/o timeout") => Self::Silent,
+            () if has("EOF") => Self::Closed,
             () => Self::Other,
         }
     }
@@ -129,7 +132,8 @@ impl Reader {
             std::mem::swap(&mut bytes, &mut last);
             match read_line(&mut input, &mut bytes) {
                 Ok(0) => break,
-                Ok(_) if !line::is_candidate(&bytes) => {}
+                // Any line can give its time to the events that wait for one.
+                Ok(_) if untimed == 0 && !line::is_candidate(&bytes) => {}
                 Ok(_) => {
                     self.parse(&String::from_utf8_lossy(&bytes), number, &mut open, &mut untimed);
                 }
@@ -167,11 +171,12 @@ impl Reader {
     /// Adds a line of the current file, if it is known. `untimed` counts the events that wait.
     fn parse(&mut self, text: &str, line: u64, all: &mut BTreeMap<u64, Open>, untimed: &mut usize) {
         let text = line::flatten(text);
-        let Some((message, fields, start)) = line::recognize(&text) else { return };
+        let found = line::recognize(&text);
+        let start = found.map_or(text.len(), |found| found.2);
         let (origin, file) = (line::origin(&text[..start]), self.files.len() - 1);
         let open = match all.entry(hash(origin)) {
             Entry::Occupied(open) => open.into_mut(),
-            Entry::Vacant(_) if self.parts.len() >= MAX_PARTS => return,
+            Entry::Vacant(_) if found.is_none() || self.parts.len() >= MAX_PARTS => return,
             Entry::Vacant(open) => {
                 self.parts.push(Writer::new(&self.files[file], origin));
                 open.insert(Open { part: self.parts.len() - 1, ..Open::default() })
@@ -184,21 +189,33 @@ impl Reader {
             self.parts.push(Writer::new(&self.files[file], origin));
             open.part = self.parts.len() - 1;
         }
-        self.parts[open.part].identify(&text);
         open.time = own_time.or(open.time);
         let (writer, is_untimed) = (open.part, own_time.is_none());
-        let event =
-            || Event { file, line, is_untimed, ..Event::new(message, fields, &text, start) };
+        if let Some(time) = own_time {
+            *untimed -= open.untimed.len();
+            open.untimed.drain(..).for_each(|event| self.add(Event { time, writer, ..event }));
+            let period = &mut self.parts[writer].period;
+            let first =
+                period.map(|own| own[0]).filter(|first| *first >= YEARLESS || time < YEARLESS);
+            *period = Some([first.unwrap_or(time), time]);
+        }
+        let Some((message, fields, _)) = found else { return };
+        self.parts[writer].identify(&text);
+        let event = || Event {
+            file,
+            line,
+            writer,
+            is_untimed,
+            ..Event::new(message, fields, &text, start)
+        };
         // A banner belongs to the lines after it.
         let Some(time) = open.time.filter(|_| !(is_untimed && is_banner(message))) else {
-            *untimed += 1;
-            open.untimed.extend((*untimed < MAX_EVENTS / 2).then(|| Event { writer, ..event() }));
+            if *untimed < MAX_EVENTS / 2 {
+                *untimed += 1;
+                open.untimed.push(event());
+            }
             return;
         };
-        *untimed -= open.untimed.len();
-        open.untimed.drain(..).for_each(|event| self.add(Event { time, writer, ..event }));
-        let period = &mut self.parts[writer].period;
-        *period = Some([period.map(|own| own[0]).filter(|t| *t >= YEARLESS).unwrap_or(time), time]);
         // Frequent lines must not crowd out an incident.
         let resolution = match message {
             Message::Syncing => 3600 * SECOND,
@@ -211,7 +228,7 @@ impl Reader {
             Entry::Occupied(index) => self.events[*index.get()].lines += 1,
             Entry::Vacant(index) => {
                 index.insert(self.events.len());
-                self.add(Event { time, writer, ..event() });
+                self.add(Event { time, ..event() });
             }
         }
     }
@@ -277,8 +294,8 @@ fn hash(value: impl std::hash::Hash) -> u64 {
 }
 
 const fn is_banner(message: Message) -> bool {
-    use Message::{BootstrapMode, OwnAddress, OwnName, Release, Started};
-    matches!(message, Started | Release | OwnName | OwnAddress | BootstrapMode)
+    use Message::{BootstrapMode, OwnAddress, OwnName, Release, Started, Stopping};
+    matches!(message, Started | Stopping | Release | OwnName | OwnAddress | BootstrapMode)
 }
 
 /// Returns whether a line is about Consul's WAN pool. Its message begins at `start`.

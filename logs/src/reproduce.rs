@@ -20,15 +20,16 @@ const MAX_NODES: usize = 300;
 const WITHOUT_PRE_VOTE: &str = "1.7.0";
 /// The number of runs whose logs are counted.
 const RUNS: u32 = 3;
-/// The largest [`Reproduction::distance`] of a scenario that reproduces an incident.
+/// The largest distance of a scenario that reproduces an incident.
 const SIMILAR: f64 = 0.6;
 /// The messages that are compared, with their labels.
-const KEY_MESSAGES: [(Message, &str); 15] = [
+const KEY_MESSAGES: [(Message, &str); 16] = [
     (Suspect, "Suspect has failed"),
     (Failed, "EventMemberFailed"),
     (Refuted, "Refuting a message"),
     (UdpFailed, "UDP probes failed"),
     (FallbackFailed, "Failed fallback ping"),
+    (Marked, "Marking as failed"),
     (SyncFailed, "Push/Pull failed"),
     (Undecryptable, "No keys could decrypt"),
     (WrongLabel, "Unacceptable label"),
@@ -50,20 +51,15 @@ pub struct Reproduction {
     pub scenario: String,
     /// The key messages that the real or the simulated logs have.
     pub counts: Vec<Count>,
+    /// The fraction of those messages that only one side has, from 0 to 1. The logs of the faulty
+    /// nodes and those of the others are compared separately.
+    distance: f64,
 }
 
 impl Reproduction {
     /// Returns whether the simulated logs have about the same key messages as the real ones.
     pub fn is_similar(&self) -> bool {
-        self.distance() <= SIMILAR
-    }
-
-    /// Returns the fraction of the key messages that only one side has, from 0 to 1.
-    fn distance(&self) -> f64 {
-        let pairs = self.counts.iter().map(|count| [count.observed, count.simulated]);
-        let [different, all] =
-            pairs.fold([0, 0], |sums, [a, b]| [sums[0] + a.abs_diff(b), sums[1] + a.max(b)]);
-        if all == 0 { 1.0 } else { different as f64 / all as f64 }
+        self.distance <= SIMILAR
     }
 }
 
@@ -161,23 +157,25 @@ impl Incident<'_> {
         for &cause in &self.causes {
             let events = cause.fault().map(alternatives).unwrap_or_default();
             for scenario in events.iter().filter_map(|event| self.scenario(cause, event)) {
-                all.push(Reproduction { cause, counts: self.counts(cause, &scenario)?, scenario });
+                all.push(self.compare(cause, scenario)?);
             }
         }
-        Ok(all.into_iter().min_by(|a, b| a.distance().total_cmp(&b.distance())))
+        Ok(all.into_iter().min_by(|a, b| a.distance.total_cmp(&b.distance)))
     }
 
     /// Runs a scenario, and counts the key messages in as many logs as there are real ones.
-    fn counts(&self, cause: Cause, scenario: &str) -> Result<Vec<Count>, Error> {
-        let checked = Scenario::raw("the scenario for the logs", scenario).check()?;
+    fn compare(&self, cause: Cause, scenario: String) -> Result<Reproduction, Error> {
+        let checked = Scenario::raw("the scenario for the logs", &scenario).check()?;
         let is_faulty = |name: &str| self.nodes.contains(&name) && cause.role().is_none();
         let faulty = self.cluster.writers.iter().filter(|writer| is_faulty(&writer.name)).count();
         let observed_logs = [self.cluster.writers.len() - faulty, faulty];
         let [from, until] = self.period();
-        let mut simulated = [0.0; KEY_MESSAGES.len()];
+        let mut simulated = [[0.0; 2]; KEY_MESSAGES.len()];
+        let is_verbose = self.cluster.events.iter().any(|e| matches!(e.message, Joined | Suspect));
+        let level = if is_verbose || self.cluster.has_ring() { Level::Info } else { Level::Warn };
         for seed in 1..=RUNS {
             let (mut reader, mut logs) = (Reader::default(), [0, 0]);
-            for (name, lines) in operator::logs(&checked, seed.into(), Level::Info) {
+            for (name, lines) in operator::logs(&checked, seed.into(), level) {
                 logs[usize::from(name.starts_with("faulty"))] += 1;
                 let text =
                     lines.iter().fold(String::new(), |text, line| text + &line.to_string() + "\n");
@@ -191,18 +189,38 @@ impl Incident<'_> {
             for event in events.filter(|event| event.time <= limit + 2 * SECOND) {
                 let role = usize::from(cluster.files[event.file].starts_with("faulty"));
                 if let Some(index) = KEY_MESSAGES.iter().position(|key| key.0 == event.message) {
-                    simulated[index] +=
+                    simulated[index][role] +=
                         (event.lines * observed_logs[role]) as f64 / f64::from(logs[role] * RUNS);
                 }
             }
         }
-        let counts =
-            KEY_MESSAGES.iter().zip(simulated).map(|(&(message, label), simulated)| Count {
-                label,
-                observed: self.of(&[message]).map(|event| event.lines).sum(),
-                simulated: f64::round(simulated) as usize,
-            });
-        Ok(counts.filter(|count| count.observed + count.simulated > 0).collect())
+        let (mut counts, mut different, mut all) = (Vec::new(), 0.0, 0.0);
+        for (&(message, label), simulated) in KEY_MESSAGES.iter().zip(simulated) {
+            let mut observed = [0; 2];
+            for event in self.of(&[message]) {
+                observed[usize::from(is_faulty(self.cluster.author(event)))] += event.lines;
+            }
+            let total = f64::round(simulated[0] + simulated[1]) as usize;
+            let count = Count { label, observed: observed[0] + observed[1], simulated: total };
+            let is_comparable = match message {
+                // The number of failed calls depends mostly on the workload.
+                RpcFailed => cause == Cause::BlockedRpc,
+                // Serf logs each failure twice, and the other products only like this.
+                Marked => {
+                    self.cluster.has_ring() || self.cluster.software == Software::Alertmanager
+                }
+                _ => true,
+            };
+            if count.observed + total > 0 && is_comparable {
+                for (a, b) in observed.into_iter().zip(simulated) {
+                    different += (a as f64 - b).abs();
+                    all += b.max(a as f64);
+                }
+                counts.push(count);
+            }
+        }
+        let distance = if counts.is_empty() { 1.0 } else { different / all };
+        Ok(Reproduction { cause, scenario, counts, distance })
     }
 
     /// Returns the start and the length of each outage, in seconds from the first. The length is

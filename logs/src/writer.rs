@@ -71,7 +71,7 @@ fn source(path: &str) -> Vec<String> {
     let stem = [".log", ".txt", ".gz"].iter().find_map(|end| file.split_once(end));
     let stem = stem.map_or(file, |parts| parts.0);
     let stamp = stem.match_indices('-').find(|(at, _)| is_stamp(&stem[at + 1..]));
-    let stem = if stem == "<stdin>" { "this node" } else { stamp.map_or(stem, |s| &stem[..s.0]) };
+    let stem = stamp.map_or(stem, |(at, _)| &stem[..at]);
     folder.split('/').filter(|part| !is_stamp(part)).chain([stem]).map(str::to_owned).collect()
 }
 
@@ -183,10 +183,13 @@ pub fn label(writers: &mut [Writer]) {
         writers.iter().filter_map(|writer| part(writer, *depth)).collect::<BTreeSet<_>>().len()
     };
     let depth = (0..4).rev().max_by_key(distinct).unwrap_or(0);
-    let mut used = BTreeSet::new();
+    let (mut used, is_alone) = (BTreeSet::new(), writers.len() == 1);
     for (number, writer) in (1..).zip(writers) {
         let label = if writer.is_prefixed { None } else { part(writer, depth).or(part(writer, 0)) };
         let label = label.unwrap_or_else(|| writer.source[0].clone());
+        // The name of a machine usually has a number, and that of a file such as `agent.log` has none.
+        let is_unnamed = is_alone && !writer.is_prefixed && !label.contains(char::is_numeric);
+        let label = if is_unnamed { "this node".to_owned() } else { label };
         let is_new = used.insert(label.clone()) || writer.is_prefixed;
         writer.label = if is_new { label } else { format!("{label}#{number}") };
         writer.name.clone_from(&writer.label);
@@ -196,7 +199,7 @@ pub fn label(writers: &mut [Writer]) {
 impl Event {
     /// Returns whether programs other than the supported ones log this message too.
     const fn is_generic(&self) -> bool {
-        use Message::{OtherError, Release, Started, Stopping};
-        matches!(self.message, Started | Stopping | Release | OtherError)
+        use Message::{CallFailed, OtherError, Release, Started, Stopping};
+        matches!(self.message, Started | Stopping | Release | OtherError | CallFailed)
     }
 }

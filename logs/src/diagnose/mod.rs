@@ -5,6 +5,7 @@
 
 mod probes;
 mod raft;
+mod ring;
 mod routine;
 
 use std::{cmp::Reverse, collections::BTreeSet, net::IpAddr};
@@ -184,6 +185,7 @@ impl<'a> Incident<'a> {
             .or_else(|| self.local_address())
             .or_else(|| raft::diagnose(&self))
             .or_else(|| self.identity())
+            .or_else(|| self.cluster.has_ring().then(|| ring::diagnose(&self)).flatten())
             .or_else(|| {
                 Some(raft::of_leader(&self, probes::diagnose(&self).or_else(|| self.restarts())?))
             })
@@ -222,6 +224,11 @@ impl<'a> Incident<'a> {
     fn narrowed(&self, event: &Event) -> Option<&'static [Cause]> {
         let has_peers = || self.around(&[Syncing]).any(|other| other.writer == event.writer);
         Some(match (event.message, event.failure) {
+            (SendFailed, Failure::Denied) => &[Cause::ClosedUdp, Cause::OneWay],
+            // A node closes the connection of a joiner whose label or key is wrong.
+            (JoinFailed, Failure::Closed) => {
+                &[Cause::WrongLabel, Cause::WrongKey, Cause::FailedJoin]
+            }
             (SendFailed, Failure::Other) => &[Cause::SendError],
             (ReplicationFailed | WriteFailed, Failure::Refused) => &[Cause::Stopped],
             (ReplicationFailed, Failure::Unreachable) => {
@@ -244,7 +251,7 @@ impl<'a> Incident<'a> {
         // The side whose certificate is refused may only see the connection close.
         let has_refusal = self.of(&[CertificateRefused]).next().is_some();
         let is_refused = |call: &Event| {
-            call.failure == Failure::Tls || has_refusal && call.failure == Failure::Other
+            call.failure == Failure::Tls || has_refusal && call.failure == Failure::Closed
         };
         self.of(&CALLS[1..])
             .any(is_refused)
@@ -278,8 +285,8 @@ impl<'a> Incident<'a> {
         {
             return None;
         }
-        let is_joiner = |event: &&&Event| event.message == JoinFailed;
-        let joiner = events.iter().find(is_joiner).map(|event| self.author(event));
+        let is_rejected = |event: &&Event| matches!(event.failure, Failure::Key | Failure::Closed);
+        let joiner = self.of(&[JoinFailed]).find(is_rejected).map(|event| self.author(event));
         let pairs = events.iter().filter(|e| !e.node.is_empty()).map(|e| [self.author(e), &e.node]);
         let node = joiner.or_else(|| probes::center(&pairs.collect::<Vec<_>>()));
         Some(Finding(vec![cause], Vec::from_iter(node), messages))

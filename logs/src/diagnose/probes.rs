@@ -130,6 +130,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
             );
         } else if let [first, _, _, ..] = only(&self.own, SendFailed)[..] {
             let cause = match first.failure {
+                Failure::Denied if udp >= 3 && !is_dead => ClosedUdp,
                 Failure::Denied => OneWay,
                 Failure::Unreachable => Partition,
                 _ => SendError,
@@ -306,7 +307,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
             self.found(&[OneWay, Frozen, Stopped], &[Marked, Failed])
         } else if only(&self.about, Suspect).is_empty() {
             self.found(&[Stopped, Frozen, Partition], &[Marked, Failed])
-        } else if self.fails_since_join() && self.has_returned() {
+        } else if self.fails_since_join() && only(&self.about, Failed).len() >= 2 {
             self.found(&[UnreachableAddress, OneWay, Stopped], DOWN)
         } else {
             self.found(&[Stopped, Partition, OneWay], DOWN)

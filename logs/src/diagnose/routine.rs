@@ -35,6 +35,7 @@ impl Event {
             Joined | Gone | Left | Moved | Rejoining | Started | Stopping | Release | Server | NewLeader
                 | NewId | Bootstrapped | BootstrapDisabled | BootstrapMode | Follower | Elected
                 | InitialConfiguration | NewConfiguration | OwnName | OwnAddress | Syncing
+                | JoinSucceeded | CallFailed
         )
     }
 }
@@ -73,13 +74,16 @@ pub fn symptoms<'a>(cluster: &'a Cluster) -> Vec<&'a Event> {
     let bootstrappers: BTreeSet<_> = bootstrappers.map(|event| cluster.author(event)).collect();
     // The times at which each writer saw another node join, in the LAN pool and in the WAN pool.
     let mut peers = vec![[Vec::new(), Vec::new()]; cluster.writers.len()];
-    for event in
-        cluster.events.iter().filter(|e| e.message == Joined && e.node != cluster.author(e))
+    for event in cluster
+        .events
+        .iter()
+        .filter(|e| matches!(e.message, Joined | JoinSucceeded) && e.node != cluster.author(e))
     {
         peers[event.writer][usize::from(event.is_wan)].push(event.time);
     }
     let failed = cluster.events.iter().filter(|event| event.message == Failed);
     let mut listed: BTreeSet<&str> = failed.map(|event| &*event.node).collect();
+    let stops = times(&[Stopping]);
     let transitions = times(&[Started, Stopping, Left, InitialConfiguration]);
 
     let is_planned = |node: &str, time| {
@@ -111,7 +115,11 @@ pub fn symptoms<'a>(cluster: &'a Cluster) -> Vec<&'a Event> {
         let is_excused = || is_planned(&event.node, time) || is_planned(&writer.name, time);
         match event.message {
             _ if event.is_routine() && !matches!(event.message, Started | BootstrapMode) => false,
+            // An error with which a log ends may have stopped the process.
+            OtherError if is_starting && writer.end <= Some(time) => true,
             OtherError => previous(&transitions, time).is_none_or(|last| time - last > SETTLING),
+            // The line has only an address, which disappears with a pod.
+            WriteFailed => previous(&stops, time).is_none_or(|stop| time - stop > 2 * SETTLING),
             // Serf logs this for days after a failure.
             Reconnecting => !event.is_wan && listed.insert(&event.node) && !is_excused(),
             BootstrapMode => bootstrappers.len() > 1,

@@ -1,4 +1,4 @@
-//! Checks the causes in the logs of real Consul, Nomad, Serf and Alertmanager clusters.
+//! Checks the causes in the logs of real Consul, Nomad, Serf, Alertmanager, Loki and Docker clusters.
 //!
 //! Each directory in `real.tar.gz` has one log per machine, and a `cause.txt` that says what was done.
 
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use wavetank_logs::{Cause, Cause::*, Cluster, Reader};
 
 /// Each set with the nodes of its cause, its cause, and other true statements about a part of it.
-const SETS: [(&str, &str, &[Cause]); 41] = [
+const SETS: &[(&str, &str, &[Cause])] = &[
     ("partition", "host-26 host-36 host-38", &[Partition]),
     ("frozen", "vm-38", &[Frozen]),
     ("crash", "vm-02.global", &[Stopped]),
@@ -50,6 +50,25 @@ const SETS: [(&str, &str, &[Cause]); 41] = [
     ("rolling-restart", "", &[]),
     ("rpc-blocked", "node-94", &[BlockedRpc]),
     ("unreachable-advertise", "vm-70", &[UnreachableAddress]),
+    ("loki-cluster-label", "vm-44", &[WrongLabel]),
+    ("loki-frozen", "vm-27", &[Frozen]),
+    ("loki-healthy", "", &[]),
+    ("loki-join-unresolvable", "", &[Discovery]),
+    ("loki-partition", "node-31 node-56", &[Partition]),
+    ("loki-replaced", "vm-22", &[Stopped]),
+    ("loki-rolling-restart", "", &[]),
+    ("loki-two-killed", "node-14 node-60", &[Stopped]),
+    ("loki-unreachable-advertise", "vm-57", &[UnreachableAddress]),
+    ("nomad-follower-isolated", "host-80.global", &[Partition]),
+    ("nomad-leader-killed", "host-59.global", &[StoppedLeader]),
+    ("nomad-rolling-restart", "", &[]),
+    ("nomad-two-killed", "vm-20.global vm-81.global", &[LostQuorum]),
+    ("nomad-wrong-key", "vm-31.global", &[WrongKey]),
+    ("swarm-healthy", "", &[]),
+    ("swarm-node-frozen", "node-65", &[Frozen]),
+    ("swarm-node-killed", "node-89", &[Stopped]),
+    ("swarm-partition", "host-64 host-94", &[Partition]),
+    ("swarm-udp-blocked", "node-67", &[ClosedUdp]),
 ];
 
 /// Returns the path and the text of each log of a set.

@@ -92,6 +92,8 @@ messages! {
         "Failed to join {address}: {error}",
         "received invalid msgType ({_}), expected pushPullMsg (6) from={address}",
     ]
+    /// A join reached another node, in a product that does not log the members.
+    JoinSucceeded Info "memberlist" ["joining memberlist cluster succeeded", "joined memberlist cluster"]
     /// The name of a seed did not resolve.
     ResolveFailed Warn "memberlist" ["Failed to resolve {value}: {error}", "IP Addr lookup for peer {value}: {error}"]
     /// A packet or connection has another key, or none.
@@ -127,14 +129,14 @@ messages! {
         "Node join event for {node}/{address}",
     ]
     /// The writer considers a node dead.
-    Failed Info "serf" ["EventMemberFailed: {node} {address}"]
+    Failed Info "serf" ["EventMemberFailed: {node} {address}", "Node {node} change state NodeActive --> NodeFailed"]
     /// A node left or failed, in a product that does not tell which.
     Gone Debug "cluster" [
         "NotifyLeave node={node} addr={address}",
         "Node {node}/{address}, left gossip cluster",
     ]
     /// A node left gracefully.
-    Left Info "serf" ["EventMemberLeave: {node} {address}"]
+    Left Info "serf" ["EventMemberLeave: {node} {address}", "Node {node} change state NodeActive --> NodeLeft"]
     /// The snapshot of the writer's last process has a node at an address.
     Rejoining Info "serf" ["Attempting re-join to previously known node: {node}: {address}"]
     /// The writer still lists a node as failed.
@@ -175,6 +177,7 @@ messages! {
     OwnName Info "agent" [
         "Node name: '{node}'",
         "Using memberlist cluster node name name={node}",
+        "Using memberlist cluster label and node name node={node}",
         "NetworkDB stats {_}({node}) - ",
     ]
     /// The writer's address.
@@ -210,6 +213,7 @@ messages! {
     Server Info "server" [
         "Adding LAN server: server=\"{node} (Addr",
         "adding server: server=\"{node} (Addr",
+        "adding server: name={node} addr={address}",
         "Adding LAN server {node} (Addr",
         "adding server {node} (Addr",
     ]
@@ -332,6 +336,8 @@ messages! {
     ]
     /// An instance in the ring has stopped sending heartbeats.
     RingLeftover Warn "ring" ["found an existing instance(s) with a problem in the ring"]
+    /// A gRPC connection to an instance failed.
+    CallFailed Warn "ring" ["transport: Error while dialing{error}"]
     /// The ring has no instance.
     RingEmpty Warn "ring" ["empty ring"]
     /// The ring has an instance of another product.

@@ -306,7 +306,8 @@ fn is_wan(line: &str, start: usize) -> bool {
 impl Event {
     /// The message begins at `start` in its line.
     fn new(message: Message, fields: Fields<'_>, line: &str, start: usize) -> Self {
-        let text = line[start..].trim_end();
+        // Docker logs its configuration, which has the gossip keys.
+        let text = line[start..].split(" with config:").next().unwrap_or_default().trim_end();
         // The message itself may be in quotes.
         let text =
             text.strip_suffix('"').filter(|_| text.matches('"').count() % 2 == 1).unwrap_or(text);

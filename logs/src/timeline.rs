@@ -12,8 +12,9 @@ const MAX_NODES: usize = 2;
 const MAX_STEPS: usize = 7;
 
 /// What a message means for its node, or for its writer if it has none. The first matter most.
-const PHRASES: [(Message, &str); 30] = [
+const PHRASES: [(Message, &str); 31] = [
     (Failed, "marked dead"),
+    (Marked, "marked dead"),
     (Suspect, "suspected"),
     (LeaderTimeout, "stopped responding as leader"),
     (SteppedDown, "stepped down"),
@@ -69,7 +70,9 @@ impl Incident<'_> {
             _ => e.time > from,
         };
         let mut steps = Vec::new();
-        for (message, phrase) in &PHRASES {
+        // Serf logs each death twice.
+        let has_serf = self.of(&[Failed]).next().is_some();
+        for (message, phrase) in PHRASES.iter().filter(|row| !(row.0 == Marked && has_serf)) {
             let kind = std::slice::from_ref(message);
             let is_routine = matches!(message, NewLeader | Started | Joined | Left);
             let routine = self.around(kind).filter(|event| is_routine && is_new(event));

@@ -15,6 +15,8 @@ mod hostile;
 mod imports;
 #[cfg(unix)]
 mod interrupt;
+#[cfg(feature = "clusters")]
+mod logs;
 mod ownership;
 mod play;
 mod plot;

@@ -2,10 +2,12 @@
 //!
 //! Each directory in `real.tar.gz` has one log per machine, and a `cause.txt` that says what was done.
 
-use std::{collections::BTreeMap, io};
+use std::{collections::BTreeMap, io, sync::LazyLock};
 
 use proptest::prelude::*;
-use wavetank_logs::{Cause, Cause::*, Cluster, Reader};
+use rayon::prelude::*;
+use wavetank::scenarios::Software;
+use wavetank_logs::{Cause, Cause::*, Cluster, Incident, Reader, clock};
 
 /// Each set with the nodes of its cause, its cause, and other true statements about a part of it.
 const SETS: &[(&str, &str, &[Cause])] = &[
@@ -58,7 +60,7 @@ const SETS: &[(&str, &str, &[Cause])] = &[
     ("loki-replaced", "vm-22", &[Stopped]),
     ("loki-rolling-restart", "", &[]),
     ("loki-two-killed", "node-14 node-60", &[Stopped]),
-    ("loki-unreachable-advertise", "vm-57", &[UnreachableAddress]),
+    ("loki-unreachable-advertise", "vm-57", &[UnreachableAddress, OneWay]),
     ("nomad-follower-isolated", "host-80.global", &[Partition]),
     ("nomad-leader-killed", "host-59.global", &[StoppedLeader]),
     ("nomad-rolling-restart", "", &[]),
@@ -71,16 +73,23 @@ const SETS: &[(&str, &str, &[Cause])] = &[
     ("swarm-udp-blocked", "node-67", &[ClosedUdp]),
 ];
 
-/// Returns the path and the text of each log of a set.
-fn logs(set: &str) -> BTreeMap<String, String> {
+/// The text of each log by its path.
+static LOGS: LazyLock<BTreeMap<String, String>> = LazyLock::new(|| {
     let content = flate2::read::GzDecoder::new(&include_bytes!("../real.tar.gz")[..]);
-    let mut archive = tar::Archive::new(content);
     let file = |entry: io::Result<tar::Entry<'_, _>>| {
         let entry = entry.ok()?;
-        let path = entry.path().ok()?.to_str()?.strip_prefix(&format!("{set}/"))?.to_owned();
-        (path != "cause.txt").then_some((path, io::read_to_string(entry).ok()?))
+        let path = entry.path().ok()?.to_str()?.to_owned();
+        path.contains(".log").then_some((path, io::read_to_string(entry).ok()?))
     };
-    archive.entries().expect("an archive").filter_map(file).collect()
+    tar::Archive::new(content).entries().expect("an archive").filter_map(file).collect()
+});
+
+/// Returns the name and the text of each log of a set.
+fn logs(set: &str) -> BTreeMap<String, String> {
+    let own = |(path, text): (&String, &String)| {
+        Some((path.strip_prefix(&format!("{set}/"))?.to_owned(), text.clone()))
+    };
+    LOGS.iter().filter_map(own).collect()
 }
 
 fn read<'a>(logs: impl IntoIterator<Item = (&'a String, &'a String)>) -> Cluster {
@@ -100,19 +109,50 @@ fn verdicts(cluster: &Cluster) -> Vec<(Vec<Cause>, String)> {
     incidents.collect()
 }
 
+/// Returns the verdicts for the logs of a set after an edit.
+fn edited(
+    set: &str,
+    edit: impl Fn(&str, &str) -> Vec<(String, String)>,
+) -> Vec<(Vec<Cause>, String)> {
+    let mut files: BTreeMap<String, String> = BTreeMap::new();
+    for (name, text) in logs(set).iter().flat_map(|(name, text)| edit(name, text)) {
+        *files.entry(name).or_default() += &text;
+    }
+    verdicts(&read(&files))
+}
+
 #[test]
 fn each_set_gives_its_cause_and_no_single_log_gives_a_wrong_one() {
     let mut misses = Vec::new();
-    for (set, nodes, causes) in SETS {
+    for &(set, nodes, causes) in SETS {
         let logs = logs(set);
-        let expected = Vec::from_iter(causes.first().map(|cause| (vec![*cause], nodes.to_owned())));
+        let expected = Vec::from_iter(causes.first().map(|cause| (*cause, nodes)));
         let found = verdicts(&read(&logs));
-        misses.extend((found != expected || logs.is_empty()).then(|| format!("{set}: {found:?}")));
+        let first = found.iter().map(|(causes, nodes)| (causes[0], &**nodes));
+        let is_decided =
+            found.iter().all(|(found, _)| found.iter().all(|one| causes.contains(one)));
+        let is_right = first.eq(expected) && is_decided && !logs.is_empty();
+        misses.extend((!is_right).then(|| format!("{set}: {found:?}")));
+        // Without a leave, only a node's own log shows that its restart was planned.
+        let causes =
+            if set == "nomad-rolling-restart" { &[Stopped, StoppedLeader] } else { causes };
         for log in &logs {
-            let mut found = verdicts(&read([log]));
-            found.retain(|(found, _)| !found.iter().any(|cause| causes.contains(cause)));
-            misses.extend((!found.is_empty()).then(|| format!("{set}/{}: {found:?}", log.0)));
+            let cluster = read([log]);
+            let is_other = |node: &str| cluster.members.contains(node) && !nodes.contains(node);
+            let is_wrong = |incident: &&Incident<'_>| match incident.causes[..] {
+                [cause] if !nodes.is_empty() => {
+                    let mut named = incident.nodes.iter().map(|node| cluster.label(node));
+                    !causes.contains(&cause) || named.any(is_other)
+                }
+                _ => !incident.causes.iter().any(|cause| causes.contains(cause)),
+            };
+            if cluster.incidents().iter().any(|incident| is_wrong(&incident)) {
+                misses.push(format!("{set}/{}: {:?}", log.0, verdicts(&cluster)));
+            }
         }
+        let unknown = read(&logs).unknown_errors().len();
+        misses
+            .extend((nodes.is_empty() && found.is_empty() && unknown > 0).then(|| set.to_owned()));
     }
     assert!(misses.is_empty(), "{misses:#?}");
 }
@@ -124,35 +164,84 @@ fn a_log_in_another_time_zone_is_aligned() {
         let expected = verdicts(&read(&logs));
         let shifted = logs[file].replace("T21:", "T19:").replace(" 21:", " 19:");
         logs.insert(file.to_owned(), shifted);
-        assert_eq!(verdicts(&read(&logs)), expected, "{set}");
+        let cluster = read(&logs);
+        assert_eq!(verdicts(&cluster), expected, "{set}");
+        let shifts = cluster.writers.iter().map(|writer| writer.shift);
+        assert_eq!(shifts.clone().max().unwrap() - shifts.min().unwrap(), 7_200_000, "{set}");
     }
 }
 
 #[test]
-fn one_journal_with_all_machines_gives_the_same_cause() {
-    let logs = logs("partition");
-    let prefixed = logs.iter().flat_map(|(file, text)| {
-        text.lines().map(move |line| format!("Dec 25 21:31:00 {} serf[9]: {line}\n", &file[..7]))
-    });
-    let journal = prefixed.collect::<Vec<_>>().concat();
-    assert_eq!(verdicts(&read([(&"journal".to_owned(), &journal)])), verdicts(&read(&logs)));
+fn logs_on_one_clock_are_not_shifted() {
+    for (set, ..) in SETS {
+        assert!(read(&logs(set)).writers.iter().all(|writer| writer.shift == 0), "{set}");
+    }
 }
 
 #[test]
-fn each_reproduction_logs_the_most_common_message_about_as_often() {
-    let mut misses = Vec::new();
-    for (set, ..) in SETS {
-        let cluster = read(&logs(set));
-        let Some(incident) = cluster.incidents().into_iter().next() else { continue };
-        let reproduction = incident.reproduce().unwrap_or_else(|error| panic!("{set}: {error}"));
-        let counts = reproduction.map(|all| all.counts).unwrap_or_default();
-        let frequent = counts.iter().filter(|count| count.observed >= 5);
-        if let Some(count) = frequent.max_by_key(|count| count.observed) {
-            let ratio = count.simulated / count.observed as f64;
-            misses.extend((!(0.33..3.0).contains(&ratio)).then(|| format!("{set}: {count:?}")));
+fn the_layout_of_the_logs_does_not_change_the_cause() {
+    type Layout = fn(&str, &str) -> Vec<(String, String)>;
+    fn prefixed(prefix: &str, text: &str) -> Vec<(String, String)> {
+        text.lines().map(|line| ("all".to_owned(), format!("{prefix}{line}\n"))).collect()
+    }
+    let layouts: [Layout; 5] = [
+        |_, text| prefixed("", text),
+        |name, text| prefixed(&format!("{name}:"), text),
+        |name, text| prefixed(&format!("[pod/{}/agent] ", name.trim_end_matches(".log")), text),
+        |name, text| {
+            let host = name.trim_end_matches(".log");
+            let line = |line: &str| {
+                let time = line.find(" 21:").or(line.find("T21:")).map(|at| &line[at + 1..at + 9]);
+                time.map(|time| ("all".into(), format!("Dec 25 {time} {host} agent[9]: {line}\n")))
+            };
+            let other = "Dec 25 21:31:40 db web[7]: Received SIGTERM\n";
+            text.lines().filter_map(line).chain([("all".into(), other.into())]).collect()
+        },
+        |name, text| {
+            let (early, late) = text.split_at(text[..text.len() * 2 / 3].rfind('\n').unwrap());
+            let parts = [("agent-1766000000000.log", early), ("agent.log", late)];
+            parts.map(|(file, part)| (format!("{name}/{file}"), part.to_owned())).into()
+        },
+    ];
+    for set in ["partition", "frozen", "one-way", "healthy"] {
+        for (index, layout) in layouts.iter().enumerate() {
+            assert_eq!(edited(set, layout), verdicts(&read(&logs(set))), "{set}, layout {index}");
         }
     }
-    assert!(misses.is_empty(), "{misses:#?}");
+}
+
+#[test]
+fn the_lines_of_a_second_product_are_skipped() {
+    let mut both = logs("frozen");
+    both.extend(logs("swarm-healthy").into_iter().map(|(name, text)| (format!("d/{name}"), text)));
+    let cluster = read(&both);
+    assert_eq!(verdicts(&cluster), [(vec![Frozen], "vm-38".to_owned())]);
+    assert_eq!(cluster.skipped, [Software::Docker]);
+}
+
+#[test]
+fn a_long_log_keeps_its_latest_events() {
+    let line = |second: i64| {
+        let time = format!("2026/01/{:02} {}", 1 + second / 86_400, clock(1000 * second));
+        format!("{time} [INFO] serf: EventMemberJoin: n{second} 10.0.0.1\n")
+    };
+    let last = "2026/01/03 00:00:00 [ERR] raft: failed to append to logs".to_owned();
+    let cluster = read([(&"a".to_owned(), &(0..130_000).map(line).chain([last]).collect())]);
+    assert!(cluster.cutoff.is_some() && cluster.events.len() < 120_000);
+    assert_eq!(cluster.incidents()[0].causes, [Disk]);
+}
+
+#[test]
+fn most_reproductions_log_the_same_messages() {
+    let compare = |(set, ..): &(&'static str, _, _)| {
+        let cluster = read(&logs(set));
+        let found = cluster.incidents().first()?.reproduce();
+        Some((*set, found.unwrap_or_else(|error| panic!("{set}: {error}"))?.is_similar()))
+    };
+    let all: Vec<_> = SETS.par_iter().filter_map(compare).collect();
+    let different: Vec<_> = all.iter().filter(|one| !one.1).map(|one| one.0).collect();
+    assert!(all.len() >= 40, "{all:?}");
+    assert_eq!(different, ["x"]);
 }
 
 proptest! {

@@ -46,8 +46,25 @@ fn random(case: u64, purpose: u64, limit: u64) -> u64 {
     ((mixed ^ (mixed >> 31)).wrapping_mul(0xbf58_476d_1ce4_e5b9) >> 32) % limit
 }
 
-/// Returns the true cause of a random incident, the causes that its logs give, and its scenario.
-fn diagnose(case: u64) -> (Cause, Vec<Cause>, String) {
+/// A random incident, and the causes that its logs give.
+struct Case {
+    cause: Cause,
+    found: Vec<Cause>,
+    is_other_node: bool,
+    text: String,
+}
+
+impl Case {
+    fn is_right(&self) -> bool {
+        self.found == [self.cause] && !self.is_other_node
+    }
+
+    fn is_wrong(&self) -> bool {
+        !self.found.contains(&self.cause) || self.is_other_node
+    }
+}
+
+fn diagnose(case: u64) -> Case {
     let random = |purpose, limit: usize| random(case, purpose, limit as u64) as usize;
     let has_servers = random(0, 2) == 0;
     let all = [&INCIDENTS[..], if has_servers { &OF_SERVERS } else { &[] }].concat();
@@ -74,10 +91,10 @@ fn diagnose(case: u64) -> (Cause, Vec<Cause>, String) {
     let found = cluster.incidents().into_iter().next().map(|incident| {
         let is_other =
             event.contains("c-1") && incident.causes.len() == 1 && incident.nodes != ["c-1"];
-        // A cause at the wrong node is wrong.
-        if is_other { vec![FailingReceiver] } else { incident.causes }
+        (incident.causes, is_other)
     });
-    (cause, found.unwrap_or_default(), text)
+    let (found, is_other_node) = found.unwrap_or_default();
+    Case { cause, found, is_other_node, text }
 }
 
 #[test]
@@ -85,19 +102,17 @@ fn logs_give_the_cause_of_simulated_incidents() {
     let cases = std::env::var("LOG_CASES").map_or(50, |text| text.parse().expect("a number"));
     let mut results: Vec<_> =
         (0..cases).into_par_iter().map(|case| (case, diagnose(case))).collect();
-    results.retain(|(_, (_, found, _))| !found.is_empty());
+    results.retain(|(_, case)| !case.found.is_empty());
     let mut misses: BTreeMap<String, (usize, String)> = BTreeMap::new();
-    for (case, (cause, found, text)) in results.iter().filter(|(_, r)| r.1 != [r.0]) {
+    for (case, Case { cause, found, text, .. }) in results.iter().filter(|(_, c)| !c.is_right()) {
         let example = format!("seed {case}: {}", text.lines().last().unwrap_or_default());
         misses.entry(format!("{cause:?} as {found:?}")).or_insert((0, example)).0 += 1;
     }
     for (miss, (count, example)) in &misses {
         println!("{count:3} {miss}, as in {example}");
     }
-    let count =
-        |test: fn(Cause, &[Cause]) -> bool| results.iter().filter(|(_, r)| test(r.0, &r.1)).count();
-    let (right, wrong) =
-        (count(|cause, found| found == [cause]), count(|cause, found| !found.contains(&cause)));
+    let [right, wrong] = [Case::is_right, Case::is_wrong]
+        .map(|test| results.iter().filter(|(_, case)| test(case)).count());
     println!("{} of {cases} incidents left evidence: {right} right, {wrong} wrong", results.len());
     assert!(10 * results.len() >= 9 * cases as usize);
     assert!(10 * right >= 9 * results.len() && 50 * wrong <= results.len());

@@ -236,7 +236,7 @@ messages! {
     /// Enough servers have joined to bootstrap.
     Bootstrapped Info "server" ["Found expected number of peers, attempting bootstrap", "attempting to bootstrap cluster"]
     /// A server without data found an existing cluster.
-    BootstrapDisabled Info "server" ["Existing Raft peers reported"]
+    BootstrapDisabled Info "server" ["Existing Raft peers reported", "existing Raft peers being reported"]
     /// A Nomad client's heartbeat was late.
     HeartbeatMissed Warn "heartbeat" [
         "node TTL expired: node_id={node}",

@@ -308,9 +308,9 @@ impl Event {
     fn new(message: Message, fields: Fields<'_>, line: &str, start: usize) -> Self {
         // Docker logs its configuration, which has the gossip keys.
         let text = line[start..].split(" with config:").next().unwrap_or_default().trim_end();
-        // The message itself may be in quotes.
-        let text =
-            text.strip_suffix('"').filter(|_| text.matches('"').count() % 2 == 1).unwrap_or(text);
+        // If the message itself is in quotes, its closing quote has no partner.
+        let is_quoted = line[..start].matches('"').count() % 2 == 1;
+        let text = text.replacen('"', "", usize::from(is_quoted));
         let (local, remote) = line::endpoints(fields.error);
         let either =
             |own, other| Some(line::host(own)).filter(|own| !own.is_empty()).unwrap_or(other);
@@ -321,7 +321,7 @@ impl Event {
             line: 0,
             lines: 1,
             message,
-            text: printable(text, MAX_TEXT),
+            text: printable(&text, MAX_TEXT),
             node: printable(fields.node, 64),
             address: printable(either(fields.address, remote), 64),
             other: printable(either(fields.other, local), 64),

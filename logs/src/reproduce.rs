@@ -51,16 +51,11 @@ pub struct Reproduction {
     pub scenario: String,
     /// The key messages that the real or the simulated logs have.
     pub counts: Vec<Count>,
+    /// Whether the simulated logs have about the same key messages as the real ones.
+    pub is_similar: bool,
     /// The fraction of those messages that only one side has, from 0 to 1. The logs of the faulty
     /// nodes and those of the others are compared separately.
     distance: f64,
-}
-
-impl Reproduction {
-    /// Returns whether the simulated logs have about the same key messages as the real ones.
-    pub fn is_similar(&self) -> bool {
-        self.distance <= SIMILAR
-    }
 }
 
 /// The number of lines with one message.
@@ -76,36 +71,46 @@ pub struct Count {
 
 impl Cause {
     /// Returns the events that may have this cause. `NODES` selects their nodes, and `TIME` is the
-    /// length of an outage. `A|B` stands for two events, one with each value.
-    const fn fault(self) -> Option<&'static str> {
-        Some(match self {
-            Self::Frozen | Self::FrozenLeader => "for: TIME, pause: {nodes: NODES}",
-            Self::Starved => "for: TIME, starve: {nodes: NODES, severity: 50%|70%|90% }",
+    /// length of an outage. `A|B` stands for two events, one with each value. The nodes of a `join`
+    /// start stopped, with the settings after the semicolon.
+    const fn faults(self) -> &'static [&'static str] {
+        match self {
+            Self::Frozen | Self::FrozenLeader => &["for: TIME, pause: {nodes: NODES}"],
+            Self::Starved => &["for: TIME, starve: {nodes: NODES, severity: 50%|70%|90% }"],
             Self::Stopped | Self::StoppedLeader | Self::LostQuorum => {
-                "restart: {nodes: NODES, delay: TIME}"
+                &["restart: {nodes: NODES, delay: TIME}"]
             }
             Self::Partition | Self::IsolatedLeader | Self::HigherTerm => {
-                "for: TIME, partition: {nodes: NODES}"
+                &["for: TIME, partition: {nodes: NODES}"]
             }
-            Self::OneWay => "for: TIME, partition: {nodes: NODES, direction: to|from }",
-            Self::ClosedUdp => "for: TIME, block: {nodes: NODES, protocol: udp}",
-            Self::ClosedTcp => "for: TIME, block: {nodes: NODES, protocol: tcp, direction: in}",
-            Self::UnreachableAddress => "for: TIME, bad-address: {nodes: NODES}",
-            Self::LossyPath => "for: TIME, loss: {nodes: NODES, probability: 20%|35%|50%|70% }",
-            Self::Latency => "for: TIME, delay: {nodes: NODES, latency: 300ms|450ms|600ms|3s }",
-            Self::Loss => "for: TIME, loss: 5%|15%|25%|40%",
-            Self::WrongKey => {
-                "set-config: {nodes: NODES, config: {encryption: {keys: [1], primary: 1}}}"
-            }
-            Self::WrongLabel => "set-config: {nodes: NODES, config: {label: other}}",
-            Self::ReusedName | Self::NewAddresses => {
-                "restart: {nodes: NODES, delay: 2s|30s , address: new}"
-            }
-            Self::WipedData => "restart: {nodes: NODES, delay: 1s, data: wiped}",
-            Self::LeaderFailedInGossip => "for: TIME, block: {nodes: NODES, port: gossip}",
-            Self::BlockedRpc => "for: TIME, block: {nodes: NODES, port: rpc}",
-            _ => return None,
-        })
+            Self::OneWay => &["for: TIME, partition: {nodes: NODES, direction: to|from }"],
+            Self::ClosedUdp => &["for: TIME, block: {nodes: NODES, protocol: udp}"],
+            Self::ClosedTcp => &["for: TIME, block: {nodes: NODES, protocol: tcp, direction: in}"],
+            Self::UnreachableAddress => &["for: TIME, bad-address: {nodes: NODES}"],
+            Self::LossyPath => &["for: TIME, loss: {nodes: NODES, probability: 20%|35%|50%|70% }"],
+            Self::Latency => &["for: TIME, delay: {nodes: NODES, latency: 300ms|450ms|600ms|3s }"],
+            Self::Loss => &["for: TIME, loss: 5%|15%|25%|40%"],
+            Self::WrongKey => &[
+                "set-config: {nodes: NODES, config: {encryption: {keys: [1], primary: 1}}}",
+                "join: {nodes: NODES};encryption: {keys: [1], primary: 1}",
+            ],
+            Self::WrongLabel => &[
+                "set-config: {nodes: NODES, config: {label: other}}",
+                "join: {nodes: NODES};label: other",
+            ],
+            Self::ReusedName => &["restart: {nodes: NODES, delay: 2s|30s , address: new}"],
+            Self::NewAddresses => &[
+                "restart: {nodes: NODES, delay: 2s|30s , address: new}",
+                "rolling-restart: {nodes: NODES, every: 1s|5s , address: new}",
+            ],
+            Self::WipedData => &[
+                "restart: {nodes: NODES, delay: 1s, data: wiped}",
+                "rolling-restart: {nodes: NODES, every: 1s|5s , data: wiped}",
+            ],
+            Self::LeaderFailedInGossip => &["for: TIME, block: {nodes: NODES, port: gossip}"],
+            Self::BlockedRpc => &["for: TIME, block: {nodes: NODES, port: rpc}"],
+            _ => &[],
+        }
     }
 
     /// Returns whether the scenario has an event for each outage, instead of one for the incident.
@@ -155,8 +160,8 @@ impl Incident<'_> {
     pub fn reproduce(&self) -> Result<Option<Reproduction>, Error> {
         let mut all = Vec::new();
         for &cause in &self.causes {
-            let events = cause.fault().map(alternatives).unwrap_or_default();
-            for scenario in events.iter().filter_map(|event| self.scenario(cause, event)) {
+            let events = cause.faults().iter().flat_map(|text| alternatives(text));
+            for scenario in events.filter_map(|event| self.scenario(cause, &event)) {
                 all.push(self.compare(cause, scenario)?);
             }
         }
@@ -194,6 +199,8 @@ impl Incident<'_> {
                 }
             }
         }
+        let has_serf =
+            matches!(self.cluster.software, Software::Serf | Software::Consul | Software::Nomad);
         let (mut counts, mut different, mut all) = (Vec::new(), 0.0, 0.0);
         for (&(message, label), simulated) in KEY_MESSAGES.iter().zip(simulated) {
             let mut observed = [0; 2];
@@ -205,10 +212,9 @@ impl Incident<'_> {
             let is_comparable = match message {
                 // The number of failed calls depends mostly on the workload.
                 RpcFailed => cause == Cause::BlockedRpc,
-                // Serf logs each failure twice, and the other products only like this.
-                Marked => {
-                    self.cluster.has_ring() || self.cluster.software == Software::Alertmanager
-                }
+                // Serf logs each failure twice.
+                Failed => has_serf,
+                Marked => !has_serf,
                 _ => true,
             };
             if count.observed + total > 0 && is_comparable {
@@ -220,7 +226,8 @@ impl Incident<'_> {
             }
         }
         let distance = if counts.is_empty() { 1.0 } else { different / all };
-        Ok(Reproduction { cause, scenario, counts, distance })
+        let is_similar = distance <= SIMILAR;
+        Ok(Reproduction { cause, scenario, counts, is_similar, distance })
     }
 
     /// Returns the start and the length of each outage, in seconds from the first. The length is
@@ -233,25 +240,30 @@ impl Incident<'_> {
         let is_frozen = matches!(cause, Cause::Frozen | Cause::FrozenLeader);
         let gap = if is_frozen { 5 * interval } else { 9 * interval };
         let (mut all, mut busy_until) = (Vec::new(), Millis::MIN);
-        for run in signs.chunk_by(|a, b| b - a <= gap) {
+        // A node that is dead is no longer probed, so only its return ends the outage.
+        let returns = self.around(&[Joined, Refuted]).filter(|event| {
+            let node =
+                if event.message == Refuted { self.cluster.author(event) } else { &event.node };
+            self.nodes.contains(&node)
+        });
+        let returns: Vec<Millis> = returns.map(|event| event.time).collect();
+        let next_return = |time| returns.get(returns.partition_point(|back| *back < time)).copied();
+        let has_resumed =
+            |a, b| is_frozen && next_return(a).is_some_and(|back| back + interval < b);
+        for run in signs.chunk_by(|a, b| b - a <= gap && !has_resumed(*a, *b)) {
             let (from, last) = (run[0] - interval, run[run.len() - 1]);
             if from < busy_until || all.len() == MAX_OUTAGES {
                 continue;
             }
-            // A node that is dead is no longer probed, so only its return ends the outage.
-            let mut returns = self.around(&[Joined, Refuted]).filter(|event| {
-                let node =
-                    if event.message == Refuted { self.cluster.author(event) } else { &event.node };
-                event.time >= last - interval && self.nodes.contains(&node)
-            });
-            let back = returns.next().map(|event| event.time);
+            let back = next_return(last - interval);
             let is_dead = self.of(&[Failed, Marked]).any(|event| event.time >= from);
             let end = match back {
                 Some(back) if cause.ends_at_return() => Some(back),
                 // The attempts to reconnect before the one that succeeded must have failed.
                 Some(back) if is_dead => {
                     let attempts = self.around(&[Reconnecting]).map(|event| event.time);
-                    attempts.filter(|time| *time < back - SECOND).chain([last]).max()
+                    let attempt = attempts.filter(|time| *time < back - SECOND).max();
+                    Some(attempt.unwrap_or(back - SECOND).max(last))
                 }
                 None if is_dead => None,
                 _ => Some(last),
@@ -296,7 +308,7 @@ impl Incident<'_> {
         let selector = match (cause.role(), names("faulty").as_str()) {
             (Some(role), _) => role.to_owned(),
             (_, "") if cause == Cause::ClosedUdp => "all".to_owned(),
-            (_, "") if cause == Cause::LostQuorum => return None,
+            (_, "") if cause == Cause::LostQuorum || event.starts_with("join") => return None,
             (_, "") => "{pick: 1}".to_owned(),
             (_, names) => format!("{{group: [{names}]}}"),
         };
@@ -316,8 +328,12 @@ impl Incident<'_> {
             START + length.max(end.unwrap_or(0)) + 120,
             if is_lan { "-lan" } else { "" },
         );
+        let (event, settings) = event.split_once(';').unwrap_or((event, ""));
+        let stopped = format!(", start: stopped, config: {{{settings}}}");
         for (name, nodes) in &groups {
-            let _ = writeln!(out, "    - {{name: {name}, nodes: {nodes}}}");
+            let more =
+                if name.starts_with("faulty") && !settings.is_empty() { &stopped } else { "" };
+            let _ = writeln!(out, "    - {{name: {name}, nodes: {nodes}{more}}}");
         }
         out += if cause == Cause::WrongKey { "  encryption: v1\n" } else { "" };
         if matches!(software, Software::Consul | Software::Nomad) {

@@ -214,7 +214,7 @@ pub fn perform_on_logs(args: &Args, screen: &Screen) -> Result<Exit, Failure> {
         let found = reproduction.insert(incident.reproduce()?.ok_or(Failure::Runtime(why))?);
         crate::folder::write_new(out, found.scenario.as_bytes())?;
         print(logs::comparison(found, out, screen))?;
-        if found.is_similar() && args.remedy_seeds != Some(0) && args.budget != Some(0) {
+        if found.is_similar && args.remedy_seeds != Some(0) && args.budget != Some(0) {
             let scenario = Scenario::raw(&out.display().to_string(), &found.scenario);
             let tested = test_remedies(args, &scenario, found.cause.name(), screen)?;
             print(logs::remedies(tested.as_ref(), screen))?;

@@ -224,7 +224,7 @@ pub fn text(cluster: &Cluster, incidents: &[Incident<'_>], screen: &Screen) -> S
                 page.paragraph(2, style::NONE, &quote(cluster, event));
             }
             let lines = plural(errors.iter().map(|event| event.lines).sum::<usize>(), "error line");
-            page.conclude(Tone::Plain, &format!("no known cause fits the {lines} in these logs"));
+            page.conclude(Tone::Plain, &format!("found {lines}, but no known cause"));
         }
         return page.out;
     };
@@ -300,7 +300,7 @@ pub fn comparison(reproduction: &Reproduction, path: &Path, screen: &Screen) -> 
         ]
     });
     page.section(&Table::new(&["Log lines", ">observed", ">simulated"], rows));
-    if !reproduction.is_similar() {
+    if !reproduction.is_similar {
         page.line("");
         let note = "The scenario does not reproduce these logs, so no remedy was tested. Edit its \
                     settings and timeline, and then run `wavetank explain` on it.";
@@ -354,7 +354,7 @@ pub fn as_json(
             json!({"message": count.label, "observed": count.observed, "simulated": count.simulated})
         });
         json!({
-            "cause": found.cause.name(), "is_similar": found.is_similar(),
+            "cause": found.cause.name(), "is_similar": found.is_similar,
             "counts": counts.collect::<Value>(), "remedies": remedies,
         })
     });

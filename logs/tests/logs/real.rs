@@ -236,12 +236,20 @@ fn most_reproductions_log_the_same_messages() {
     let compare = |(set, ..): &(&'static str, _, _)| {
         let cluster = read(&logs(set));
         let found = cluster.incidents().first()?.reproduce();
-        Some((*set, found.unwrap_or_else(|error| panic!("{set}: {error}"))?.is_similar()))
+        Some((*set, found.unwrap_or_else(|error| panic!("{set}: {error}"))?.is_similar))
     };
     let all: Vec<_> = SETS.par_iter().filter_map(compare).collect();
     let different: Vec<_> = all.iter().filter(|one| !one.1).map(|one| one.0).collect();
     assert!(all.len() >= 40, "{all:?}");
-    assert_eq!(different, ["x"]);
+    // The first two logs begin during the incident. In the others, the workload and the join
+    // retries set the number of lines.
+    let expected = [
+        "follower-back-with-higher-term",
+        "new-addresses-data-kept",
+        "rpc-blocked",
+        "nomad-wrong-key",
+    ];
+    assert_eq!(different, expected);
 }
 
 proptest! {

@@ -41,6 +41,8 @@ pub enum Failure {
     Tls,
     /// The answer could not be decrypted.
     Key,
+    /// The other side is in another datacenter, or has the same node ID.
+    Merge,
     /// There is no error, or another one.
     Other,
 }
@@ -49,7 +51,8 @@ impl Failure {
     fn of(error: &str) -> Self {
         let has = |text| error.contains(text);
         match () {
-            () if has("decrypt") || has("not encrypted") => Self::Key,
+            () if has("decrypt") || has("encrypted") => Self::Key,
+            () if has("wrong datacenter") || has("conflicting node ID") => Self::Merge,
             () if has("refused") => Self::Refused,
             () if has("x509:") || has("tls:") || has("bad certificate") => Self::Tls,
             () if has("not permitted") && !has("dial tcp") => Self::Denied,

@@ -158,6 +158,10 @@ impl Incident<'_> {
     ///
     /// Returns an error if a scenario is invalid.
     pub fn reproduce(&self) -> Result<Option<Reproduction>, Error> {
+        // Only debug logs have failed pings, so they are not among the key messages.
+        if self.of(&[PingFailed]).next().is_some() {
+            return Ok(None);
+        }
         let mut all = Vec::new();
         for &cause in &self.causes {
             let events = cause.faults().iter().flat_map(|text| alternatives(text));
@@ -308,7 +312,8 @@ impl Incident<'_> {
         let selector = match (cause.role(), names("faulty").as_str()) {
             (Some(role), _) => role.to_owned(),
             (_, "") if cause == Cause::ClosedUdp => "all".to_owned(),
-            (_, "") if cause == Cause::LostQuorum || event.starts_with("join") => return None,
+            (_, "") if matches!(cause, Cause::LostQuorum | Cause::Partition) => return None,
+            (_, "") if event.starts_with("join") => return None,
             (_, "") => "{pick: 1}".to_owned(),
             (_, names) => format!("{{group: [{names}]}}"),
         };

@@ -12,7 +12,7 @@ const MAX_NODES: usize = 2;
 const MAX_STEPS: usize = 7;
 
 /// What a message means for its node, or for its writer if it has none. The first matter most.
-const PHRASES: [(Message, &str); 31] = [
+const PHRASES: [(Message, &str); 33] = [
     (Failed, "marked dead"),
     (Marked, "marked dead"),
     (Suspect, "suspected"),
@@ -34,6 +34,8 @@ const PHRASES: [(Message, &str); 31] = [
     (Refuted, "refuted a suspicion"),
     (Misaddressed, "lost its address to another process"),
     (DuplicateId, "refused for its node ID"),
+    (WrongDatacenter, "refused for its datacenter"),
+    (PingFailed, "missed a direct ping"),
     (SyncFailed, "unreachable for a push/pull sync"),
     (JoinFailed, "unreachable for a join"),
     (ResolveFailed, "failed to resolve a name"),

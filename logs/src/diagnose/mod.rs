@@ -18,16 +18,19 @@ use crate::{Cause, Cluster, Event, Millis, SECOND, reader::Failure};
 const QUIET: Millis = 120 * SECOND;
 /// The time before and after an incident in which routine events can explain it.
 const CONTEXT: Millis = 60 * SECOND;
+/// The number of failed pings that are an incident without any other symptom.
+const MIN_PINGS: usize = 5;
 const MAX_EVIDENCE: usize = 4;
 const MAX_INCIDENTS: usize = 200;
 
 /// The messages that name their cause, whatever else the logs have.
-const DECISIVE: [(Message, &[Cause]); 6] = [
+const DECISIVE: [(Message, &[Cause]); 7] = [
     (StartFailed, &[Cause::NoStart]),
     (DiskFailed, &[Cause::Disk]),
     (BootstrapMode, &[Cause::SeveralBootstrap]),
     (SeveralBootstrap, &[Cause::SeveralBootstrap]),
     (DuplicateId, &[Cause::RefusedMerge]),
+    (WrongDatacenter, &[Cause::RefusedMerge]),
     (RingForeign, &[Cause::ForeignCluster]),
 ];
 
@@ -90,7 +93,12 @@ impl Cluster {
     pub fn incidents(&self) -> Vec<Incident<'_>> {
         let mut symptoms = routine::symptoms(self);
         symptoms.retain(|event| event.message != OtherError);
-        let periods = symptoms.chunk_by(|a, b| b.time - a.time <= QUIET);
+        // A failed ping precedes every failed probe, so it counts only on its own.
+        let (pings, others): (Vec<_>, Vec<_>) =
+            symptoms.iter().partition(|e| e.message == PingFailed);
+        let (symptoms, least) = if others.is_empty() { (pings, MIN_PINGS) } else { (others, 1) };
+        let periods = symptoms.chunk_by(|a: &&Event, b| b.time - a.time <= QUIET);
+        let periods = periods.filter(|events| events.len() >= least);
         let mut all: Vec<_> = periods.map(|events| Incident::new(self, events)).collect();
         all.sort_by_cached_key(|incident| {
             let has = |messages| incident.of(messages).next().is_some();
@@ -99,7 +107,7 @@ impl Cluster {
         });
         let worst = all.into_iter().take(MAX_INCIDENTS);
         worst
-            .filter_map(|whole| whole.of_two_nodes().or_else(|| Some(vec![whole.diagnosed()?])))
+            .filter_map(|whole| whole.split().or_else(|| Some(vec![whole.diagnosed()?])))
             .flatten()
             .collect()
     }
@@ -163,24 +171,31 @@ impl<'a> Incident<'a> {
         self.cluster.writers.iter().any(|writer| writer.name == node)
     }
 
-    /// Splits the incident if two nodes had different faults at the same time.
-    fn of_two_nodes(&self) -> Option<Vec<Self>> {
+    /// Splits the incident if two nodes had different faults, at once or one after the other.
+    fn split(&self) -> Option<Vec<Self>> {
         let nodes = probes::two_centers(self).filter(|_| raft::diagnose(self).is_none())?;
-        let part = |[own, other]: [&str; 2]| {
-            let has = |event: &Event, node| event.node == node || self.author(event) == node;
-            let all = self.symptoms.iter().copied();
+        let has = |event: &Event, node| event.node == node || self.author(event) == node;
+        let part = |[own, other]: [&'a str; 2]| {
+            let from = self
+                .symptoms
+                .iter()
+                .find(|e| e.node == own && !has(e, other) && e.message != Refuted)?
+                .time;
+            let all = self.symptoms.iter().copied().filter(|e| e.time >= from - 2 * SECOND);
             let events: Vec<_> = all.filter(|e| has(e, own) && !has(e, other)).collect();
-            Self::new(self.cluster, &events).diagnosed()
+            Self::new(self.cluster, &events).diagnosed().filter(|part| part.nodes == [own])
         };
         let [a, b] = [part(nodes)?, part([nodes[1], nodes[0]])?];
-        let is_distinct = a.causes.iter().all(|cause| !b.causes.contains(cause));
-        (is_distinct && a.nodes == [nodes[0]] && b.nodes == [nodes[1]]).then(|| vec![a, b])
+        let is_apart = (a.period()[0] - b.period()[0]).abs() > CONTEXT / 2;
+        let is_distinct = is_apart || a.causes.iter().all(|cause| !b.causes.contains(cause));
+        is_distinct.then(|| vec![a, b])
     }
 
     fn diagnosed(mut self) -> Option<Self> {
         let Finding(causes, mut nodes, messages) = self
             .listed(&DECISIVE)
             .or_else(|| self.mismatch())
+            .or_else(|| self.refused_join())
             .or_else(|| self.certificate())
             .or_else(|| self.local_address())
             .or_else(|| raft::diagnose(&self))
@@ -286,10 +301,25 @@ impl<'a> Incident<'a> {
             return None;
         }
         let is_rejected = |event: &&Event| matches!(event.failure, Failure::Key | Failure::Closed);
-        let joiner = self.of(&[JoinFailed]).find(is_rejected).map(|event| self.author(event));
+        let joiners = self.of(&[JoinFailed]).filter(is_rejected);
+        let mut nodes: Vec<_> = joiners.map(|event| self.author(event)).collect();
         let pairs = events.iter().filter(|e| !e.node.is_empty()).map(|e| [self.author(e), &e.node]);
-        let node = joiner.or_else(|| probes::center(&pairs.collect::<Vec<_>>()));
-        Some(Finding(vec![cause], Vec::from_iter(node), messages))
+        let pairs: Vec<_> = pairs.collect();
+        // A node with the wrong key rejects the messages of most other nodes.
+        let senders: BTreeSet<&str> = pairs.iter().map(|pair| pair[1]).collect();
+        if nodes.is_empty() && 2 * senders.len() < self.cluster.members.len() {
+            nodes.extend(senders);
+        }
+        if nodes.is_empty() {
+            nodes.extend(probes::center(&pairs));
+        }
+        Some(Finding(vec![cause], nodes, messages))
+    }
+
+    /// Finds a node that the others refused when it tried to join.
+    fn refused_join(&self) -> Option<Finding<'a>> {
+        let join = self.of(&[JoinFailed]).find(|event| event.failure == Failure::Merge)?;
+        Some(Finding(vec![Cause::RefusedMerge], vec![self.author(join)], &[JoinFailed]))
     }
 
     /// Finds processes that started again without a shutdown.

@@ -39,7 +39,8 @@ pub(super) fn center<'a>(pairs: &[[&'a str; 2]]) -> Option<&'a str> {
 
 /// Returns two nodes that nearly all failed probes involve, if neither is enough.
 pub(super) fn two_centers<'a>(incident: &Incident<'a>) -> Option<[&'a str; 2]> {
-    let pairs: Vec<_> = incident.of(FAILED).map(|e| [incident.author(e), &*e.node]).collect();
+    let events = incident.of(&[Suspect, UdpFailed, SyncFailed, Failed]);
+    let pairs: Vec<_> = events.map(|e| [incident.author(e), &*e.node]).collect();
     let most = |skipped: &str| {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for [_, peer] in pairs.iter().filter(|pair| !pair.contains(&skipped)) {
@@ -51,6 +52,9 @@ pub(super) fn two_centers<'a>(incident: &Incident<'a>) -> Option<[&'a str; 2]> {
     let nodes = [first, most(first)?.0];
     let others = pairs.iter().filter(|pair| !nodes.iter().any(|node| pair.contains(node))).count();
     let is_needed = pairs.iter().any(|pair| pair[1] == first && pair[0] != nodes[1]);
+    // After a partition, one node's old suspicions can make the others mark a healthy node as failed.
+    let is_probed = |e: &Event| e.node == nodes[1] && incident.author(e) != first;
+    let is_needed = is_needed && incident.of(&[Suspect, UdpFailed]).any(is_probed);
     // Among few nodes, any two are part of most probes.
     (20 * others <= pairs.len() && is_needed && incident.cluster.members.len() >= 5)
         .then_some(nodes)
@@ -68,14 +72,66 @@ pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     if pairs.is_empty() {
         pairs.extend(incident.of(&[Failed, Marked, FallbackFailed]).map(pair));
     }
-    if pairs.is_empty() {
-        let node = incident.author(incident.of(&[Refuted]).next()?);
-        return Some(Finding(vec![Frozen, LossyPath, Partition], vec![node], &[Refuted]));
+    if let Some(found) = without_failed_probes(incident) {
+        return Some(found);
     }
-    Some(match center(&pairs) {
-        Some(node) => Suspected::new(incident, node).diagnose(),
-        None => widespread(incident, &pairs),
-    })
+    let peers: BTreeSet<&str> = pairs.iter().map(|pair| pair[1]).collect();
+    let is_dead = |peer: &&str| incident.of(&[Failed]).any(|event| event.node == **peer);
+    // A node that has a fault itself does not lose just a few of its peers.
+    let is_observer = 2 * peers.len() < incident.cluster.members.len()
+        && incident.of(&[UdpFailed]).next().is_none()
+        && peers.iter().take(20).all(is_dead);
+    let node =
+        center(pairs.first().map(|_| &pairs)?).filter(|node| peers.contains(node) || !is_observer);
+    Some(node.map_or_else(
+        || widespread(incident, &pairs),
+        |node| Suspected::new(incident, node).diagnose(),
+    ))
+}
+
+/// Diagnoses logs that show no failed probe, because there was none or because of the log level.
+fn without_failed_probes<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
+    if incident.of(&[Suspect, UdpFailed, Failed, Marked, FallbackFailed]).next().is_some() {
+        return None;
+    }
+    let pairs = |messages| -> BTreeSet<[&'a str; 2]> {
+        incident
+            .of(messages)
+            .map(|e| [incident.author(e), &*e.node])
+            .filter(|p| p[0] != p[1])
+            .collect()
+    };
+    let found = |causes: &[Cause], nodes: &[&'a str], messages| {
+        Some(Finding(causes.to_vec(), nodes.to_vec(), messages))
+    };
+    let refuted = Vec::from_iter(pairs(&[Refuted]));
+    let missed = Vec::from_iter(pairs(&[SyncFailed, PingFailed]));
+    let has_pings = incident.around(&[PingFailed]).nth(2).is_some();
+    match (&refuted[..], &missed[..]) {
+        // Its suspicions reach the other nodes, and their answers do not reach it.
+        ([[_, source], rest @ ..], _)
+            if !rest.is_empty() && rest.iter().all(|p| p[1] == *source) =>
+        {
+            found(&[OneWay, LossyPath, Starved], &[source], &[Refuted])
+        }
+        (_, [[a, b]] | [[a, b], [_, _]])
+            if missed.iter().all(|p| p.contains(a) && p.contains(b)) =>
+        {
+            match (has_pings, missed.len()) {
+                (true, _) => found(&[Link], &[a, b], &[PingFailed, SyncFailed]),
+                (false, 2) => found(&[Link, ClosedTcp], &[a, b], &[SyncFailed]),
+                _ => None,
+            }
+        }
+        _ if incident.of(&[PingFailed]).next().is_some() => {
+            found(&[Loss, LossyPath], &[], &[PingFailed])
+        }
+        (_, []) => {
+            let node = incident.author(incident.of(&[Refuted]).next()?);
+            found(&[Frozen, LossyPath, Partition], &[node], &[Refuted])
+        }
+        _ => None,
+    }
 }
 
 /// Returns whether UDP failed for nearly every probe, given how many probes there are per interval.
@@ -156,10 +212,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
             () if is_unresponsive && has_log && (self.stalls_often() || self.relapses()) => {
                 self.found(&[Starved], &[FallbackFailed, UdpFailed, Suspect, Refuted])
             }
-            () if is_unresponsive
-                && !is_mixed
-                && (has_log || 6 * only(&self.about, Failed).len() >= suspected) =>
-            {
+            () if is_unresponsive && !is_mixed && has_log => {
                 self.found(&[Frozen], &[FallbackFailed, Suspect, Failed, Refuted])
             }
             () if is_unresponsive && udp == 0 => {
@@ -256,7 +309,8 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let syncs = only(&self.about, SyncFailed).len() + only(&self.own, SyncFailed).len();
         match own.len() + about.len() {
             5.. if !only(&self.own, Refuted).is_empty() && about.is_empty() => {
-                self.found(&[UnreachableAddress, ClosedUdp, Loss], &[UdpFailed, Refuted])
+                let last = if is_constant(self.incident, &own, 1.0) { OneWay } else { Loss };
+                self.found(&[UnreachableAddress, ClosedUdp, last], &[UdpFailed, Refuted])
             }
             _ if is_constant(self.incident, &own, 1.0)
                 || is_constant(self.incident, &about, probes) =>
@@ -264,6 +318,9 @@ impl<'a, 'b> Suspected<'a, 'b> {
                 self.found(&[ClosedUdp], &[UdpFailed])
             }
             0 if syncs > 1 => self.found(&[ClosedTcp], &[SyncFailed]),
+            0 if Self::failures(&self.about, Failure::Unreachable) > 0 => {
+                self.found(&[ClosedTcp, OneWay, Partition], &[SyncFailed])
+            }
             0 => self.found(&[ClosedTcp, LossyPath, Frozen], &[SyncFailed]),
             5.. if !own.is_empty() && !about.is_empty() => self.found(&[LossyPath], &[UdpFailed]),
             _ => self.found(&[ClosedUdp, LossyPath, Loss], &[UdpFailed]),
@@ -278,6 +335,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
         let refused = self.own.iter().filter(|event| event.failure == Failure::Refused);
         let refused: BTreeSet<&str> = refused.map(|event| &*event.node).collect();
         let silent = Self::failures(&self.own, Failure::Silent);
+        let is_wan = suspects.iter().all(|event| event.is_wan) && votes.is_empty();
         match () {
             () if peers.is_subset(&refused) && !peers.is_empty() => {
                 Finding(vec![Stopped], peers.into_iter().collect(), DOWN)
@@ -292,7 +350,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
                 .found(&[Loss, LossyPath, Starved], &[Suspect, UdpFailed, FallbackFailed, Refuted]),
             () if self.hears_during_outage() => self.found(&[OneWay, Latency], &[Suspect, Refuted]),
             // It is silent to all peers if it is the one that is isolated.
-            () if peers.len() + 1 >= self.incident.cluster.members.len().min(6) => {
+            () if peers.len() + 1 >= self.incident.cluster.members.len().min(6) && !is_wan => {
                 self.found(&[Partition, OneWay], DOWN)
             }
             () => Finding(vec![Partition, OneWay, Stopped], peers.into_iter().collect(), DOWN),
@@ -322,7 +380,7 @@ impl<'a, 'b> Suspected<'a, 'b> {
         match () {
             () if self.own.is_empty()
                 && !self.has_returned()
-                && !only(&self.about, Failed).is_empty() =>
+                && self.about.iter().any(|event| matches!(event.message, Failed | Marked)) =>
             {
                 self.found(&[Stopped], DOWN)
             }
@@ -403,12 +461,17 @@ fn widespread<'a>(incident: &Incident<'a>, pairs: &[[&'a str; 2]]) -> Finding<'a
         return Finding(causes, peers.into_iter().collect(), DOWN);
     }
     let silent = Suspected::failures(&incident.symptoms, Failure::Silent);
+    let deaths = incident.of(&[Failed]).count();
     match smaller_side(pairs) {
         Some(side) if 5 * (udp.len() + silent) < suspects.len() => {
             Finding(vec![Partition], side, DOWN)
         }
         Some(side) if udp.len() >= 10 * suspects.len().max(1) => {
             Finding(vec![ClosedUdp, LossyPath], side, &[UdpFailed])
+        }
+        // Packet loss causes few deaths, and many probes that succeed over TCP.
+        _ if silent == 0 && 3 * udp.len() < suspects.len() && 2 * deaths > suspects.len() => {
+            whole(&[Partition], DOWN)
         }
         _ if udp.len() + silent == 0 => whole(&[Partition, Loss], DOWN),
         _ if udp.is_empty() => whole(&[Frozen, Starved, Loss], &[FallbackFailed, Suspect, Refuted]),

@@ -128,8 +128,9 @@ pub fn symptoms<'a>(cluster: &'a Cluster) -> Vec<&'a Event> {
                 previous(&changes, time).is_none_or(|change| time - change > FIRST_ELECTION)
             }
             Started => start > writer.starts.first().copied() && !is_excused(),
-            Undecryptable | WrongLabel | DuplicateId | SeveralBootstrap | StartFailed => true,
-            _ if event.failure == Failure::Key => true,
+            Undecryptable | WrongLabel | DuplicateId | WrongDatacenter | SeveralBootstrap
+            | StartFailed => true,
+            _ if matches!(event.failure, Failure::Key | Failure::Merge) => true,
             JoinFailed | ResolveFailed => {
                 let joins = &peers[event.writer][usize::from(event.is_wan)];
                 next(joins, start.unwrap_or(Millis::MIN)).is_none()
@@ -141,7 +142,7 @@ pub fn symptoms<'a>(cluster: &'a Cluster) -> Vec<&'a Event> {
             | NoPeers | NotVoter => {
                 !start.is_some_and(|start| awaits_leader(start, time)) && !is_handover(time)
             }
-            Refuted | RingEmpty | RpcFailed if is_starting => false,
+            Refuted | PingFailed | RingEmpty | RpcFailed if is_starting => false,
             _ => !is_excused(),
         }
     };

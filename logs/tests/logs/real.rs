@@ -30,7 +30,7 @@ const SETS: &[(&str, &str, &[Cause])] = &[
     ("two-replaced-new-addresses", "s1 s2", &[WipedData]),
     ("address-reused", "host-19", &[ReusedAddress, Stopped]),
     ("bootstrap-expect-unmet", "", &[Bootstrap]),
-    ("cpu-starvation", "node-43", &[Starved, Frozen]),
+    ("cpu-starvation", "node-43", &[Starved]),
     ("crash-loop", "host-84", &[Stopped]),
     ("crash-restart", "node-63", &[Stopped]),
     ("duplicate-node-id", "host-11", &[RefusedMerge]),
@@ -71,6 +71,22 @@ const SETS: &[(&str, &str, &[Cause])] = &[
     ("swarm-node-killed", "node-89", &[Stopped]),
     ("swarm-partition", "host-64 host-94", &[Partition]),
     ("swarm-udp-blocked", "node-67", &[ClosedUdp]),
+    ("cpu-cgroup", "vm-66", &[Starved]),
+    ("duplicate-name", "vm-96", &[ReusedName]),
+    ("firewall-reject", "host-22", &[OneWay, UnreachableAddress]),
+    ("half-key-rotation", "vm-43 vm-77", &[WrongKey]),
+    ("killed-alertmanager", "node-16", &[Stopped]),
+    ("mtu", "", &[Loss, LossyPath]),
+    ("no-encryption", "host-63", &[WrongKey]),
+    ("outbound-udp", "node-55", &[ClosedUdp]),
+    ("pair-blocked", "vm-43 vm-89", &[Link]),
+    ("rolling-alertmanager", "", &[]),
+    ("rolling-serf", "", &[]),
+    ("scale-up-down", "", &[]),
+    ("three-way-partition", "", &[Partition]),
+    ("two-frozen", "node-25 node-48", &[Frozen]),
+    ("wan-partition", "host-13 host-18 host-74", &[Partition]),
+    ("wrong-datacenter", "vm-55", &[RefusedMerge]),
 ];
 
 /// The text of each log by its path.
@@ -158,6 +174,20 @@ fn each_set_gives_its_cause_and_no_single_log_gives_a_wrong_one() {
 }
 
 #[test]
+fn two_nodes_with_different_faults_are_two_incidents() {
+    let sets = [
+        ("crash-and-freeze", [(Frozen, "host-89"), (Stopped, "host-34")]),
+        ("crash-and-udp", [(ClosedUdp, "vm-53"), (Stopped, "vm-47")]),
+        ("two-faults-apart", [(Stopped, "node-45"), (Partition, "node-16")]),
+    ];
+    for (set, expected) in sets {
+        let found = verdicts(&read(&logs(set)));
+        let first: Vec<_> = found.iter().map(|(causes, nodes)| (causes[0], &**nodes)).collect();
+        assert!(first.len() == 2 && expected.iter().all(|one| first.contains(one)), "{found:?}");
+    }
+}
+
+#[test]
 fn a_log_in_another_time_zone_is_aligned() {
     for (set, file) in [("frozen", "vm-38.log"), ("one-way", "vm-14.log"), ("crash", "vm-16.log")] {
         let mut logs = logs(set);
@@ -241,13 +271,15 @@ fn most_reproductions_log_the_same_messages() {
     let all: Vec<_> = SETS.par_iter().filter_map(compare).collect();
     let different: Vec<_> = all.iter().filter(|one| !one.1).map(|one| one.0).collect();
     assert!(all.len() >= 40, "{all:?}");
-    // The first two logs begin during the incident. In the others, the workload and the join
-    // retries set the number of lines.
     let expected = [
+        // These logs begin during the incident.
         "follower-back-with-higher-term",
         "new-addresses-data-kept",
+        // The workload or the join retries set the number of lines.
         "rpc-blocked",
         "nomad-wrong-key",
+        "half-key-rotation",
+        "no-encryption",
     ];
     assert_eq!(different, expected);
 }

@@ -64,6 +64,8 @@ messages! {
     ]
     /// The writer was suspected or marked dead. After a push/pull sync, `node` is the writer.
     Refuted Warn "memberlist" ["Refuting a {value} message (from: {node})"]
+    /// A direct ping got no answer. The indirect ones may still succeed.
+    PingFailed Debug "memberlist" ["Failed ping: {node} (timeout reached)", "Failed UDP ping: {node} (timeout reached)"]
     /// A probe succeeded only over TCP.
     UdpFailed Warn "memberlist" [
         "Was able to connect to {node} but other probes failed, network may be misconfigured",
@@ -141,9 +143,11 @@ messages! {
     Rejoining Info "serf" ["Attempting re-join to previously known node: {node}: {address}"]
     /// The writer still lists a node as failed.
     Reconnecting Info "serf" ["attempting reconnect to {node} {address}"]
-    /// Broadcasts are dropped because too many are queued.
+    /// Too many broadcasts are queued.
     QueueOverflow Warn "serf" [
         "queue depth ({value}) exceeds limit",
+        "Event queue depth: {value}",
+        "Intent queue depth: {value}",
         "dropping messages because too many are queued",
     ]
 
@@ -224,6 +228,8 @@ messages! {
         "Member '{node}' has conflicting node ID",
         "for node \"{node}\" aliases existing node",
     ]
+    /// A node of another datacenter tried to join the LAN pool.
+    WrongDatacenter Err "agent" ["Member '{node}' part of wrong datacenter"]
     /// A node has a new ID under a name that the catalog knows.
     NewId Warn "server" ["Node name {node} is reserved by node"]
     /// More than one server bootstraps its own cluster.

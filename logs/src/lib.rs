@@ -13,7 +13,7 @@
 //! assert_eq!(cluster.incidents()[0].causes[0].name(), "reused name");
 //! ```
 
-#![expect(clippy::enum_glob_use, reason = "the rules name dozens of messages and causes")]
+#![allow(clippy::enum_glob_use, reason = "the rules name dozens of messages and causes")]
 
 mod cause;
 mod cluster;

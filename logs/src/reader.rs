@@ -205,9 +205,9 @@ impl Reader {
         let Some((message, fields, _)) = found else { return };
         self.parts[writer].identify(&text);
         let event = || Event {
+            writer,
             file,
             line,
-            writer,
             is_untimed,
             ..Event::new(message, fields, &text, start)
         };
@@ -278,7 +278,7 @@ impl Reader {
         let cluster = Cluster::new(writers, events);
         let size = agent.as_ref().map_or(0, |agent| agent.2).max(cluster.members.len());
         let release = agent.map(|agent| agent.1).or(cluster.release);
-        Cluster { files, skipped, cutoff, size, release, ..cluster }
+        Cluster { release, skipped, files, cutoff, size, ..cluster }
     }
 }
 

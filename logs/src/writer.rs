@@ -108,8 +108,8 @@ impl Writer {
 }
 
 /// Returns the product that most lines of some logs name, if any does.
-fn named<'a>(writers: impl Iterator<Item = &'a Writer> + Clone) -> Option<Software> {
-    let count = |row: usize| writers.clone().map(|writer| writer.marks.0[row]).sum::<u32>();
+fn named(writers: &[Writer]) -> Option<Software> {
+    let count = |row: usize| writers.iter().map(|writer| writer.marks.0[row]).sum::<u32>();
     let best = (0..WEAK).rev().max_by_key(|row| count(*row)).filter(|row| count(*row) > 0);
     best.map(|row| PRODUCTS[row].0)
 }
@@ -118,7 +118,7 @@ fn named<'a>(writers: impl Iterator<Item = &'a Writer> + Clone) -> Option<Softwa
 pub fn product(writers: &[Writer]) -> Software {
     let fits = |row: &usize| writers.iter().any(|writer| writer.marks.0[*row] > 0);
     let weak = || (WEAK..PRODUCTS.len()).find(fits).map(|row| PRODUCTS[row].0);
-    named(writers.iter()).or_else(weak).unwrap_or(Software::Memberlist)
+    named(writers).or_else(weak).unwrap_or(Software::Memberlist)
 }
 
 /// Joins the parts of each log, and renumbers the writers of the events.
@@ -140,7 +140,9 @@ pub fn join(parts: Vec<Writer>, events: &mut [Event]) -> Vec<Writer> {
             writers.len() - 1
         };
     }
-    events.iter_mut().for_each(|event| event.writer = numbers[event.writer]);
+    for event in events {
+        event.writer = numbers[event.writer];
+    }
     writers
 }
 
@@ -151,7 +153,8 @@ pub fn select(writers: &mut Vec<Writer>, events: &mut Vec<Event>) -> Vec<Softwar
         Software::Loki | Software::Tempo => Software::Mimir,
         other => other,
     };
-    let families: Vec<_> = writers.iter().map(|own| named([own].into_iter()).map(family)).collect();
+    let families: Vec<_> =
+        writers.iter().map(|own| named(std::slice::from_ref(own)).map(family)).collect();
     let mut errors = vec![None; writers.len()];
     for event in events.iter().filter(|event| !event.is_generic()) {
         *errors[event.writer].get_or_insert(0) += usize::from(!event.is_routine());

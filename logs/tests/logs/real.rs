@@ -197,7 +197,7 @@ fn a_log_in_another_time_zone_is_aligned() {
         let cluster = read(&logs);
         assert_eq!(verdicts(&cluster), expected, "{set}");
         let shifts = cluster.writers.iter().map(|writer| writer.shift);
-        assert_eq!(shifts.clone().max().unwrap() - shifts.min().unwrap(), 7_200_000, "{set}");
+        assert_eq!(shifts.map(i64::abs).max(), Some(7_200_000), "{set}");
     }
 }
 
@@ -228,7 +228,8 @@ fn the_layout_of_the_logs_does_not_change_the_cause() {
             text.lines().filter_map(line).chain([("all".into(), other.into())]).collect()
         },
         |name, text| {
-            let (early, late) = text.split_at(text[..text.len() * 2 / 3].rfind('\n').unwrap());
+            let (early, late) =
+                text.split_at(text[..text.len() * 2 / 3].rfind('\n').expect("a line"));
             let parts = [("agent-1766000000000.log", early), ("agent.log", late)];
             parts.map(|(file, part)| (format!("{name}/{file}"), part.to_owned())).into()
         },

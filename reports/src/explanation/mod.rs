@@ -127,6 +127,8 @@ pub struct Proof {
     pub sets: Vec<TriggerSet>,
     /// Whether the search ended within its budget.
     pub is_complete: bool,
+    /// Whether a complete search may have left out sufficient sets.
+    pub may_have_more: bool,
     /// The seed of the chain of events, if it comes from a run with only the first set of triggers.
     pub reduced_seed: Option<u64>,
 }
@@ -134,7 +136,8 @@ pub struct Proof {
 impl Proof {
     /// Returns whether the experiments have confirmed the first set of triggers.
     pub fn is_confirmed(&self) -> bool {
-        self.sets.first().is_some_and(|set| set.triggers.iter().all(|one| one.is_confirmed))
+        let first = self.sets.first().filter(|set| !set.triggers.is_empty());
+        first.is_some_and(|set| set.triggers.iter().all(|one| one.is_confirmed))
     }
 }
 
@@ -149,7 +152,7 @@ pub struct Remedy {
     pub runs: [usize; 2],
     /// The fraction of the problem's total duration, or else of its count, that remains.
     pub remainder: f64,
-    /// The largest regression of another metric.
+    /// The largest clear regression of another metric, and the worst possible problem.
     pub cost: Option<String>,
     /// Whether the budget sufficed for all standard conditions.
     pub is_guarded: bool,
@@ -164,8 +167,23 @@ pub struct Remedies {
     pub changes: Vec<Remedy>,
     /// The number of candidates that did not help or caused another problem.
     pub rejected: usize,
+    /// The names of these candidates.
+    pub rejected_names: Vec<String>,
     /// The number of candidates for which the budget or the seeds did not suffice.
     pub untested: usize,
+    /// Whether [`Remedy::remainder`] refers to a count, and not to a duration.
+    pub is_counted: bool,
+}
+
+impl Remedies {
+    /// Records a candidate that did not help or caused another problem.
+    pub fn reject(&mut self, remedy: &Remedy) {
+        self.rejected += 1;
+        let name = remedy.action().map_or_else(|| remedy.change(), str::to_owned);
+        if !self.rejected_names.contains(&name) {
+            self.rejected_names.push(name);
+        }
+    }
 }
 
 /// The explanation of one problem.

@@ -3,7 +3,7 @@
 use indexmap::IndexMap;
 use wavetank_sim_core::outcome::Unit;
 
-use super::{Breakdown, Explanation, Finding, Problem, Proof, Remedies};
+use super::{Breakdown, Explanation, Finding, Problem, Proof, Remedies, Remedy};
 use crate::{
     answers::document::abbreviated_names,
     document::{Cell, Table},
@@ -13,6 +13,33 @@ use crate::{
 
 /// The number of rows in a list, which its kinds share. Every kind gets at least one.
 const LISTED: usize = 20;
+
+/// What an operator does, for the remedies whose overrides or events contain these texts.
+const ACTIONS: &[(&str, &str)] = &[
+    (", force-leave: ", "Run `force-leave` for the failed nodes"),
+    (", forget: ", "Forget the failed instances on the ring page"),
+    ("{wait: healthy", "Restart one server at a time, and wait until it is healthy"),
+    (".wait=healthy", "Wait until each restarted server is healthy"),
+    (".parallel=", "Restart one node at a time"),
+    (".order=", "Restart the servers in the order of their names"),
+    (".strategy=", "Start each new node before stopping an old one"),
+    (".leave=false", "Stop nodes without a graceful leave"),
+    (".data=kept", "Keep the data directory"),
+    (".address=same", "Keep the address across restarts"),
+    (".name=same", "Keep the node name across restarts"),
+    (".name=new", "Restart under a new node name"),
+    (".name_of=", "Give each node a unique name"),
+    (".node_id=new", "Restart with a new node ID"),
+    (".node_id=", "Keep the node ID together with the data directory"),
+    (".node_id_of=", "Give each node a unique node ID"),
+    (".instance_id=", "Keep the instance ID across restarts"),
+    (".encryption=", "Give all nodes the same gossip key"),
+    (".label=", "Give all nodes of a cluster that cluster's label"),
+    (".retry_join=", "Retry the join with addresses from DNS"),
+    (".nodes=", "Add two servers"),
+    (".version=", "Upgrade"),
+    ("cautious_forget=true", "Enable Loki's `autoforget_unhealthy`"),
+];
 
 /// Formats the time of an event in a chain, such as `12.500s`.
 pub(super) fn timestamp(ns: u64) -> String {
@@ -147,6 +174,9 @@ impl Proof {
         }
         let note = match (self.is_complete, self.sets.is_empty()) {
             (true, true) => "The problem is too rare for experiments.",
+            (true, false) if self.may_have_more => {
+                "Each alternative was tested without the others. More may exist."
+            }
             (true, false) if self.sets.len() > 1 => {
                 "Each alternative was tested without the others."
             }
@@ -158,6 +188,23 @@ impl Proof {
     }
 }
 
+impl Remedy {
+    /// Returns the operator's action, unless the change speaks for itself.
+    pub(super) fn action(&self) -> Option<&'static str> {
+        let change = self.change();
+        ACTIONS.iter().find(|(text, _)| change.contains(text)).map(|(_, action)| *action)
+    }
+
+    /// Returns the change of the scenario. Overrides are quoted for a shell.
+    pub(super) fn change(&self) -> String {
+        let quoted =
+            |text: &String| if text.contains(' ') { format!("'{text}'") } else { text.clone() };
+        let event = self.event.iter().map(|event| format!("Add the event {event}"));
+        let settings = self.settings.iter().map(quoted).collect::<Vec<_>>().join(" ");
+        event.chain((!settings.is_empty()).then_some(settings)).collect::<Vec<_>>().join(" with ")
+    }
+}
+
 impl Remedies {
     /// Renders each remedy with its effect and its cost.
     pub fn text(&self, width: usize, color: bool) -> String {
@@ -166,12 +213,15 @@ impl Remedies {
         page.line(&page.style(style::BOLD, "What to do"));
         for change in &self.changes {
             let mark = if change.is_guarded { Tone::Good } else { Tone::Plain }.mark().0;
-            let action = change.event.as_ref().map(|event| format!("Add the event {event}"));
-            let action = action.unwrap_or_else(|| change.settings.join(" "));
-            page.paragraph(2, style::NONE, &format!("{mark} {action}"));
+            let (action, overrides) = (change.action(), change.change());
+            page.paragraph(2, style::NONE, &format!("{mark} {}", action.unwrap_or(&overrides)));
+            if action.is_some() {
+                page.paragraph(4, style::NONE, &overrides);
+            }
             let ([before, after], seeds) = (change.runs, self.seeds);
-            let less =
-                format!(", {:.0}% less in total", (100.0 - 100.0 * change.remainder).floor());
+            let total = if self.is_counted { "count" } else { "duration" };
+            let percent = (100.0 - 100.0 * change.remainder).floor();
+            let less = format!(", total {total} down {percent:.0}%");
             let less = if after > 0 { &less } else { "" };
             let effect = format!("Affected runs: {before} → {after} of {seeds}{less}");
             let cost = change.cost.as_ref().map(|cost| format!("Worst cost: {cost}"));
@@ -190,9 +240,7 @@ impl Remedies {
             }
             _ if !self.changes.is_empty() => String::new(),
             (_, 0) => "Wavetank knows no setting or procedure that prevents this.".to_owned(),
-            (_, n) => {
-                format!("Tested {}, but none helped without doing harm.", plural(n, "change"))
-            }
+            _ => format!("Tested, but ineffective or harmful: {}.", self.rejected_names.join("; ")),
         };
         page.paragraph(2, style::NONE, &note);
         page.out

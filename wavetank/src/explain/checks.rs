@@ -8,7 +8,10 @@ use std::cmp::Reverse;
 
 use wavetank_protocol::Nanos;
 use wavetank_reports::{answers::sentence, explanation::FailedCheck, report::ProblemKind};
-use wavetank_sim_core::metrics::{self as m, Metric};
+use wavetank_sim_core::{
+    metrics::{self as m, Metric},
+    outcome::Reason,
+};
 
 use super::{
     Finding, Kind, Problem, Step,
@@ -67,11 +70,15 @@ pub(super) fn cases(kind: &ProblemKind<'_>, symptoms: &[Problem], failed: &[&str
         };
         let from = related.partition_point(|(_, symptom)| symptom.seed < case.seed);
         let to = related.partition_point(|(_, symptom)| symptom.seed <= case.seed);
+        // The join attempts of such a period say more than its wrong member lists.
+        let is_unjoined = matches!(case.reason, Some(Reason::NeverJoined | Reason::JoinsFailed));
+        let symptom = closest(&problem, &related[from..to])
+            .filter(|symptom| !(is_unjoined && symptom.metric == m::CONVERGENCE.name));
         let check = case.reason.zip(case.deadline).map(|(reason, deadline_ns)| FailedCheck {
             reason: reason.text(),
             deadline_ns,
             nodes: case.count,
-            symptom: closest(&problem, &related[from..to]).cloned().map(Box::new),
+            symptom: symptom.cloned().map(Box::new),
         });
         Problem { check, ..problem }
     });
@@ -91,8 +98,11 @@ fn closest<'a>(period: &Problem, symptoms: &[(usize, &'a Problem)]) -> Option<&'
     symptoms.iter().filter_map(score).min_by_key(|(key, _)| *key).map(|(_, symptom)| symptom)
 }
 
-/// Returns the finding for a problem whose cause cannot be traced.
-pub(super) fn untraced(problem: &Problem) -> Finding {
+/// Returns the finding for a problem. Without a cause or a symptom, it describes the problem.
+pub(super) fn finding(problem: &Problem, blame: &Blame) -> Finding {
+    if blame.cause != UNCLEAR || super::traced(problem).is_some_and(|one| one.check.is_none()) {
+        return blame.finding();
+    }
     let meaning = m::metric(problem.metric).map_or("", |metric| metric.wording().meaning);
     Finding {
         name: problem.check.as_ref().map_or(UNCLEAR.name, |check| check.reason),

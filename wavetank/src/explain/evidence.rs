@@ -13,7 +13,7 @@ use wavetank_sim_core::{
 };
 
 use super::{
-    Cause, Finding, Message, Step, causes, consul, joins,
+    Cause, Finding, Message, Step, causes, consul, gossip, joins,
     recording::{Datagram, Fate, Recording},
     seen::{self, Seen},
 };
@@ -81,6 +81,11 @@ impl Blame {
         self
     }
 
+    /// Returns whether longer timeouts and more retries could only postpone the effects.
+    pub fn is_final(&self) -> bool {
+        [WRONG_KEY, WRONG_LABEL, REUSED_NAME, BAD_ADDRESS, gossip::CORRECT].contains(&self.cause)
+    }
+
     pub fn finding(&self) -> Finding {
         Finding {
             name: self.cause.name,
@@ -138,7 +143,6 @@ pub(super) const fn effect(action: &Action) -> (&'static Cause, &'static str) {
         Action::Slow { .. } => (SLOW, ""),
         Action::Crash { .. }
         | Action::Leave { .. }
-        | Action::Restart { .. }
         | Action::RollingRestart { .. }
         | Action::RollingReplace { .. } => (STOPPED, ""),
         Action::Program { fault: ProgramFault::Disk(_), .. } => (consul::DISK, ""),

@@ -27,7 +27,7 @@ const SERVER_TIME: Nanos = 15_000;
 /// The number of runs with the problem that experiments start from, unless every run has it.
 const HITS: usize = 12;
 /// The most seeds that may be needed to find them.
-const MAX_SEEDS: usize = 16 * HITS;
+pub(super) const MAX_SEEDS: usize = 16 * HITS;
 /// The p-value up to which a difference is real.
 const SIGNIFICANCE: f64 = 0.01;
 

@@ -43,11 +43,14 @@ causes! {
 /// The maximum number of failed probes that count as evidence.
 const PROBES: usize = 10;
 
+/// Lengthens the suspicion timeout in products that have no `suspicion_mult`.
+const SLOWER_PROBES: &str = "probe_interval*2 probe_timeout*2";
+
 const FALSE_POSITIVE: Kind = Kind {
     metric: &metrics::FALSE_POSITIVES,
     name: "false positive",
     thresholds: &[Topic::FalsePositives, Topic::Convergence, Topic::Flapping],
-    remedies: &["suspicion_mult*2", "suspicion_mult*4", "indirect_checks*2"],
+    remedies: &["suspicion_mult*2", "suspicion_mult*4", "indirect_checks*2", SLOWER_PROBES],
     find: Kind::incidents,
     routine: |_| None,
     explain: declared_dead,
@@ -89,6 +92,7 @@ pub(super) const KINDS: &[Kind] = &[
         metric: &metrics::PARTITION_DEATHS,
         name: "partition death",
         thresholds: &[Topic::PartitionDeaths],
+        remedies: &["suspicion_mult*2", "suspicion_mult*4", "reconnect_interval/5", SLOWER_PROBES],
         ..FALSE_POSITIVE
     },
     Kind {

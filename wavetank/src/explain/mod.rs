@@ -297,8 +297,7 @@ fn explain_with(
         (Kind::of(traced).explain)(&recording, traced, &mut chain)
     });
     let blame = revise(blame.unwrap_or_else(Blame::unknown));
-    let is_described = traced(problem).is_none() && blame.cause == evidence::UNCLEAR;
-    let cause = if is_described { checks::untraced(problem) } else { blame.finding() };
+    let cause = checks::finding(problem, &blame);
     let candidates = remedies::candidates(scenario, problem, &blame);
     // The cause's own events come first, so that a long chain loses other ones.
     chain.splice(0..0, blame.steps.iter().cloned());
@@ -347,11 +346,9 @@ pub fn breakdown(
         let sampled: Vec<&Problem> = sample.iter().filter_map(|item| traced(item.1)).collect();
         let recording = LazyCell::new(|| Recording::new(&scenario.plan, &sampled));
         for (index, problem, fraction) in sample {
-            let trace = |problem: &Problem| {
-                let blame = (Kind::of(problem).explain)(&recording, problem, &mut Vec::new());
-                blame.unwrap_or_else(Blame::unknown).finding()
-            };
-            let cause = traced(problem).map_or_else(|| checks::untraced(problem), trace);
+            let trace = |one| (Kind::of(one).explain)(&recording, one, &mut Vec::new());
+            let blame = traced(problem).and_then(trace).unwrap_or_else(Blame::unknown);
+            let cause = checks::finding(problem, &blame);
             let Causes { explained, causes, .. } = &mut kinds[index];
             *explained += 1;
             let is_same =

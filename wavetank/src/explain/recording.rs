@@ -337,7 +337,7 @@ impl Recorder<'_> {
                 _,
             )) => context.now >= self.from,
             // This is what remains of an event that an experiment has removed.
-            Event::Script { action: "await-join", .. } => false,
+            Event::Script { action: "await-join", slots: [], .. } => false,
             Event::Program(_)
             | Event::Process { .. }
             | Event::LeaveCalled

@@ -1,6 +1,7 @@
 //! Turns a cause's remedies into overrides, and tests them in the scenario and under the standard
 //! conditions.
 
+use wavetank_applications::consul;
 use wavetank_config_files::{ExportOptions, Pool, Product, export, product_of_preset};
 use wavetank_protocol::time::{MINUTE, SECOND};
 use wavetank_reports::{
@@ -16,7 +17,7 @@ use wavetank_sim_core::{metrics::VOTERS_CHECK, plan::Group};
 
 use super::{
     Experiments, Explanation, Kind, Problem, Remedies, Remedy, all_causes,
-    evidence::{Blame, REUSED_NAME, WRONG_KEY, WRONG_LABEL},
+    evidence::Blame,
     experiments::{Trial, cases, is_lower},
     traced,
 };
@@ -29,6 +30,34 @@ use crate::{
 const SHOWN: usize = 3;
 /// The largest fraction of the problem that may remain after a remedy.
 const REMAINDER: f64 = 0.75;
+
+/// Returns the value at a path of the resolved settings, which may be a map, as YAML.
+pub(super) fn value_at(settings: &[(String, String)], path: &str) -> Option<String> {
+    if let Some((_, value)) = settings.iter().find(|(key, _)| key == path) {
+        return Some(value.clone());
+    }
+    let below = settings.iter().filter_map(|(key, _)| key.strip_prefix(path)?.strip_prefix('.'));
+    let mut keys: Vec<_> = below.filter_map(|rest| rest.split('.').next()).collect();
+    keys.dedup();
+    let pair = |key| Some(format!("{key}: {}", value_at(settings, &format!("{path}.{key}"))?));
+    let pairs: Vec<_> = keys.into_iter().filter_map(pair).collect();
+    (!pairs.is_empty()).then(|| format!("{{{}}}", pairs.join(", ")))
+}
+
+/// Returns the overrides that give all groups the `encryption` or `label` of the largest group that
+/// has one.
+pub(super) fn unify(scenario: &CheckedScenario, key: &str) -> Option<Vec<String>> {
+    let (settings, groups) = (scenario.settings(), &scenario.plan.cluster.groups);
+    let path = |group: &Group| format!("cluster.groups.{}.config.{key}", group.name);
+    let own = |group: &Group| {
+        let value = value_at(&settings, &path(group));
+        let value = value.or_else(|| value_at(&settings, &format!("cluster.{key}")));
+        value.filter(|value| value != "none" && value != "\"\"")
+    };
+    let shared = own(groups.iter().rev().filter(|g| own(g).is_some()).max_by_key(|g| g.nodes)?)?;
+    let others = groups.iter().filter(|group| own(group).as_ref() != Some(&shared));
+    Some(others.map(|group| format!("{}={shared}", path(group))).collect())
+}
 
 /// Returns the overrides that give each of several clusters its own label.
 fn labels(scenario: &CheckedScenario) -> Option<Vec<String>> {
@@ -58,12 +87,38 @@ pub(super) fn candidates(
     let servers = cluster.servers.as_ref().map(|all| (all.slots.len() / homes).to_string());
     // A shorter time would also remove healthy instances.
     let forget_time = cluster.configs[0].app.map(|app| write_duration(2 * app.heartbeat_timeout));
+    let loki_time = cluster.configs[0].app.filter(|_| scenario.preset.name == "loki");
+    let loki_time = loki_time.map(|app| write_duration(app.heartbeat_timeout));
+    let upgrade = cluster.servers.as_ref().map(|all| {
+        let [_, (major, minor, patch)] = all.config.product.versions();
+        let product =
+            if all.config.product == consul::Product::Consul { "consul" } else { "nomad" };
+        format!("cluster.{product}.version={major}.{minor}.{patch}")
+    });
+    // Consul has `min_quorum` since 1.6.2.
+    let version = value_at(&settings, "cluster.consul.version").unwrap_or_default();
+    let version: Vec<u32> = version.trim_matches('"').split('.').flat_map(str::parse).collect();
+    let min_quorum =
+        servers.as_deref().filter(|_| version.is_empty() || version[..] >= [1, 6, 2][..]);
+    let one_by_one = blame.event.as_ref().and_then(|id| {
+        let event = value_at(&settings, &format!("timeline.{id}"))?;
+        let (when, options) = event.split_once(" restart: {")?;
+        let options = options.replace(" delay:", " down:");
+        Some(format!("{when} rolling-restart: {{wait: healthy, {options}"))
+    });
+    let peers = if servers.is_some() { "servers" } else { "all" };
+    let all_peers = format!("{{nodes: {peers}, discovery: dns}}");
     let placeholders = [
         ("{event}", blame.event.as_deref()),
         ("{name}", Some(name)),
         ("{profile}", profile),
         ("{servers}", servers.as_deref()),
+        ("{min_quorum}", min_quorum),
         ("{forget_time}", forget_time.as_deref()),
+        ("{loki_time}", loki_time.as_deref()),
+        ("{upgrade}", upgrade.as_deref()),
+        ("{one_by_one}", one_by_one.as_deref()),
+        ("{all_peers}", Some(&all_peers)),
     ];
     let resolve = |template: &str| {
         let mut template = template.to_owned();
@@ -78,14 +133,18 @@ pub(super) fn candidates(
             let sections = ["", "cluster.config.", "cluster.consul.", "cluster.nomad."];
             sections.iter().any(|section| key.strip_prefix(section) == Some(path))
         };
-        let current =
-            settings.iter().find(|(key, _)| is_meant(key)).map(|(_, value)| value.as_str());
+        let current = settings
+            .iter()
+            .find(|(key, _)| is_meant(key))
+            .map(|(_, value)| value.trim_matches('"'));
+        // Consul runs a check at most once per second.
+        let minimum = if path.ends_with(".check.interval") { SECOND } else { 0 };
         let scale = |old: u64| {
             let factor: u64 = value.parse().ok()?;
             let new = match operator {
                 "+" => old.checked_add(factor)?,
                 "*" => old.checked_mul(factor)?,
-                _ => old.div_ceil(factor),
+                _ => old.div_ceil(factor).max(minimum),
             };
             (new != old).then_some(new)
         };
@@ -100,13 +159,17 @@ pub(super) fn candidates(
         };
         Some(format!("{path}={new}"))
     };
-    // Longer timeouts would only postpone the effects of a misconfiguration.
-    let is_final =
-        [WRONG_KEY, WRONG_LABEL, REUSED_NAME, super::gossip::CORRECT].contains(&blame.cause);
-    let general = kind.iter().flat_map(|kind| kind.remedies).filter(|_| !is_final);
+    let general = kind.iter().flat_map(|kind| kind.remedies).filter(|_| !blame.is_final());
+    let server_slots = cluster.servers.iter().flat_map(|all| all.slots.iter());
+    let mut groups: Vec<&str> = server_slots.map(|slot| &*cluster.locate(slot).0.name).collect();
+    groups.dedup();
+    let variants = |remedy: &&str| match remedy.split_once("{server_group}") {
+        Some((start, end)) => groups.iter().map(|group| format!("{start}{group}{end}")).collect(),
+        None => vec![(*remedy).to_owned()],
+    };
     let mut all: Vec<Vec<String>> = Vec::new();
-    for remedy in blame.cause.remedies.iter().chain(general) {
-        let overrides = match *remedy {
+    for remedy in blame.cause.remedies.iter().chain(general).flat_map(variants) {
+        let overrides = match &*remedy {
             "{labels}" => labels(scenario),
             _ => remedy.split(' ').map(resolve).collect(),
         };
@@ -116,16 +179,35 @@ pub(super) fn candidates(
 }
 
 /// Returns the commands that a cause suggests, as timeline events. The operator reacts in a minute.
-fn commands(found: &Explanation) -> Vec<String> {
+/// If the nodes differ between runs, an override gives them a name.
+fn commands(scenario: &CheckedScenario, found: &Explanation) -> Vec<Remedy> {
     let cause = all_causes().filter(|cause| cause.name == found.cause.name);
     let actions = cause.flat_map(|cause| cause.remedies).filter_map(|text| text.strip_prefix('+'));
-    let event = |action| {
+    let all = scenario.settings();
+    let command = |action| {
         let script = found.chain.iter().find(|step| step.node.is_empty())?;
-        let nodes = script.trace.get("nodes")?.to_string().replace('"', "").replace(',', ", ");
+        let id = script.trace.get("event")?.as_str()?.split('#').next()?;
+        let path = format!("timeline.{id}.{}.nodes", script.trace.get("what")?.as_str()?);
+        let selector = value_at(&all, &path).unwrap_or_default();
+        let saved = ["as", "picked"].iter().find_map(|k| value_at(&all, &format!("{path}.{k}")));
+        let varies =
+            ["pick:", "leader", "followers", "holder"].iter().any(|w| selector.contains(w));
+        let mut settings = Vec::new();
+        let nodes = match saved {
+            Some(name) => format!("{{nodes: {{picked: {name}}}}}"),
+            None if varies => {
+                let keys = selector.strip_prefix('{').map(str::to_owned);
+                let keys = keys.unwrap_or_else(|| format!("nodes: {selector}}}"));
+                settings.push(format!("{path}={{as: failed, {keys}"));
+                "{nodes: {picked: failed}}".to_owned()
+            }
+            None => script.trace.get("nodes")?.to_string().replace('"', "").replace(',', ", "),
+        };
         let at = write_duration(script.time_ns.next_multiple_of(SECOND) + MINUTE);
-        Some(format!("{{at: {at}, {action}: {nodes}}}"))
+        let event = Some(format!("{{at: {at}, {action}: {nodes}}}"));
+        Some(Remedy { settings, event, ..Remedy::default() })
     };
-    actions.filter_map(event).collect()
+    actions.filter_map(command).collect()
 }
 
 /// Returns the last key in the path of an override.
@@ -143,7 +225,9 @@ fn is_expressible(changed: &CheckedScenario, settings: &[String]) -> bool {
     let mut refused = configs.filter_map(|c| export(product, pool, c, options).err()).flatten();
     let names = settings.iter().filter(|setting| !setting.ends_with("=null"));
     let names: Vec<_> = names.map(|setting| key(setting)).collect();
-    refused.all(|setting| !names.contains(&&*setting.name))
+    // This pair is Loki's `autoforget_unhealthy`, which exports do not write.
+    names == ["auto_forget", "cautious_forget"]
+        || refused.all(|setting| !names.contains(&&*setting.name))
 }
 
 /// Returns the total size of all problems of one kind in each run.
@@ -170,31 +254,42 @@ impl Experiments<'_> {
         // More seeds reveal smaller effects, if they are cheap.
         let usual = self.seeds.max(if 8 * self.spent < self.budget { 2 * MIN_SEEDS } else { 0 });
         let seeds = seeds.map_or(usual, |seeds| (seeds as usize).max(MIN_SEEDS));
-        let mut all = Remedies { seeds, ..Remedies::default() };
-        let overrides = found.candidates.iter().map(|settings| (settings.clone(), None));
-        let commands = commands(found).into_iter().map(|event| (Vec::new(), Some(event)));
+        let is_counted = self.target.problem.is_only_counted;
+        let mut all = Remedies { seeds, is_counted, ..Remedies::default() };
+        let overrides = found.candidates.iter().cloned();
+        let overrides = overrides.map(|settings| Remedy { settings, ..Remedy::default() });
         let (mut helpful, mut plans) = (Vec::new(), vec![self.checked.plan.clone()]);
-        for (settings, event) in overrides.chain(commands) {
-            let added = event.as_ref().map(|event| edit::add_entry(&self.scenario.file(), event));
-            let Ok(added) = added.transpose() else { continue };
-            let base = added.map_or_else(|| self.scenario.clone(), |t| Scenario::raw("remedy", &t));
-            let pairs = settings.iter().filter_map(|setting| setting.split_once('='));
-            let scenario = pairs.fold(base, |all, (path, value)| all.set(&full_path(path), value));
+        for mut remedy in overrides.chain(commands(&self.checked, found)) {
+            let pairs = remedy.settings.iter().filter_map(|setting| setting.split_once('='));
+            let mut scenario = pairs
+                .fold(self.scenario.clone(), |all, (path, value)| all.set(&full_path(path), value));
+            if let Some(event) = &remedy.event {
+                let Ok(text) = edit::add_entry(&scenario.file(), event) else { continue };
+                scenario = Scenario::raw("remedy", &text);
+            }
             let Ok(checked) = scenario.check() else { continue };
-            if plans.contains(&checked.plan) || !is_expressible(&checked, &settings) {
+            if plans.contains(&checked.plan) || !is_expressible(&checked, &remedy.settings) {
                 continue;
             }
             plans.push(checked.plan.clone());
-            let mut remedy = Remedy { settings, event, ..Remedy::default() };
             match Halt::allow_stop(self.helps(&checked, seeds, &mut remedy))? {
                 Some(true) => helpful.push(Helpful { remedy, scenario, checked }),
-                Some(false) => all.rejected += 1,
+                Some(false) => all.reject(&remedy),
                 None => all.untested += 1,
             }
         }
-        // Among similar results, explicit values come first, and then the order of the candidates.
-        let is_reset = |remedy: &Remedy| remedy.settings.iter().any(|s| s.ends_with("=null"));
-        helpful.sort_by_key(|one| ((one.remedy.remainder * 10.0) as u32, is_reset(&one.remedy)));
+        // Among similar results, settings precede procedures, and explicit values precede resets.
+        helpful.sort_by_key(
+            |Helpful { remedy: Remedy { settings, event, remainder, .. }, .. }| {
+                let is_procedure =
+                    event.is_some() || settings.iter().any(|s| s.starts_with("timeline."));
+                (
+                    (remainder * 10.0) as u32,
+                    is_procedure,
+                    settings.iter().any(|s| s.ends_with("=null")),
+                )
+            },
+        );
         let path = |remedy: &Remedy| remedy.settings.first().map(|first| key(first).to_owned());
         for mut one in helpful {
             let is_repeated = all.changes.iter().any(|old| path(old) == path(&one.remedy));
@@ -202,7 +297,7 @@ impl Experiments<'_> {
                 continue;
             }
             match Halt::allow_stop(self.is_safe(&mut one, seeds))? {
-                Some(false) => all.rejected += 1,
+                Some(false) => all.reject(&one.remedy),
                 verdict => all.changes.push(Remedy { is_guarded: verdict.is_some(), ..one.remedy }),
             }
         }
@@ -244,13 +339,16 @@ impl Experiments<'_> {
     }
 
     /// Returns whether a remedy causes no problem, in the scenario and under the standard conditions.
-    /// Records its worst cost.
+    /// Records its worst clear cost, and the worst problem that it may cause.
     fn is_safe(&mut self, one: &mut Helpful, seeds: usize) -> Result<bool, Halt> {
-        let mut worst = (false, LARGE);
+        let (mut worst, mut costs) = ([(false, LARGE); 2], [None, None]);
         // A condition starts all groups as one cluster, which needs one label.
-        let paths = one.remedy.settings.iter().filter_map(|s| Some(s.split_once('=')?.0));
-        let labels = paths.filter(|path| path.ends_with(".config.label"));
-        let merged = labels.fold(one.scenario.clone(), |all, path| all.set(path, "cluster"));
+        let pairs = one.remedy.settings.iter().filter_map(|setting| setting.split_once('='));
+        let labels: Vec<_> = pairs.filter(|(path, _)| path.ends_with(".config.label")).collect();
+        let merged =
+            labels.iter().fold(one.scenario.clone(), |all, (path, _)| all.set(path, labels[0].1));
+        // After an outage without an end, more traffic or an election is a sign of the cure.
+        let is_endless = self.problem.check.is_some() && self.problem.until_ns.is_none();
         let conditions = standard(&self.checked, std::slice::from_ref(&one.checked));
         for condition in [Condition::SCENARIO].into_iter().chain(conditions) {
             let is_own = condition == Condition::SCENARIO;
@@ -277,12 +375,15 @@ impl Experiments<'_> {
                     return Ok(false);
                 }
                 let rank = (is_problem(&effect), effect.change.factor());
-                // A single case of a problem would hide the costs that are certain.
+                // A single case of a problem may be chance.
                 let is_repeated = effect.change.events.is_some_and(|[a, b]| b > a + 1);
-                if rank > worst && (is_clear || is_harm && is_repeated) {
+                let is_cure = is_own && is_endless && !is_problem(&effect);
+                let index = usize::from(!is_clear);
+                if rank > worst[index] && !is_cure && (is_clear || is_harm && is_repeated) {
                     let doubt = if is_clear { "" } else { "possibly " };
                     let cost = format!("{doubt}{} {}", effect.change.describe(), condition.phrase);
-                    (worst, one.remedy.cost) = (rank, Some(cost));
+                    (worst[index], costs[index]) = (rank, Some(cost));
+                    one.remedy.cost = costs.iter().flatten().cloned().reduce(|a, b| a + "; " + &b);
                 }
             }
         }

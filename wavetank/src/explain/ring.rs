@@ -30,7 +30,7 @@ causes! {
     TIMEOUT "short heartbeat timeout" "`heartbeat_timeout` left no room for one heartbeat period and its gossip." ["heartbeat_timeout*4", "heartbeat_period/4"]
     WRITERS "busy writers" "Connections to unresponsive nodes occupied all of a node's writers, so it dropped gossip." ["max_concurrent_writes*8", "packet_dial_timeout/8"]
     FAILED_JOIN "failed join" "A new process reached no member when it joined." ["rejoin_all_interval=30s", "max_join_retries=0"]
-    NO_FORGET "no auto-forget" "An instance stopped without unregistering, and nothing removes it." ["auto_forget={forget_time}", "+forget"]
+    NO_FORGET "no auto-forget" "An instance stopped without unregistering, and nothing removes it." ["auto_forget={forget_time}", "auto_forget={loki_time} cautious_forget=true", "+forget"]
     NO_UNREGISTER "no unregister" "With `unregister: false`, an instance stays in the ring after a graceful shutdown." ["unregister=true", "auto_forget={forget_time}"]
     NEW_ID "new instance ID" "A restart registered a new instance and left the old one behind." ["auto_forget={forget_time}", "timeline.{event}.restart.instance_id=same", "timeline.{event}.rolling-restart.instance_id=same"]
     FUTURE "future heartbeat" "An instance's last heartbeat is later than the clock of the node that should remove it." []

@@ -167,14 +167,18 @@ impl Journey<'_> {
         let lost = bad.len() as f64 * weight;
         let fault = bad.get(bad.len() / 2).and_then(|p| run.packet_fault(p, limit, content));
         let usual = f64::from(retransmit_limit(Config::lan().retransmit_mult, nodes));
+        // Neither the limit nor a queue matters if no packet leaves the origin.
         let costs = [
-            (is_overdue.then(|| self.retransmit_limit(run)), usual - expected),
-            (self.backlog(run), expected - lost.max(addressed.len() as f64)),
+            ((is_overdue && !is_isolated).then(|| self.retransmit_limit(run)), usual - expected),
+            (
+                self.backlog(run).filter(|_| !is_isolated),
+                expected - lost.max(addressed.len() as f64),
+            ),
             (fault, lost),
         ];
-        let costs = costs.into_iter().skip(if is_isolated { 2 } else { 0 });
-        let costs =
-            costs.filter_map(|(blame, copies)| Some((blame.filter(|_| copies > 0.0)?, copies)));
+        let costs = costs
+            .into_iter()
+            .filter_map(|(blame, copies)| Some((blame.filter(|_| copies > 0.0)?, copies)));
         let (mut blame, _) = costs.max_by(|a, b| a.1.total_cmp(&b.1))?;
         let failed = addressed.iter().filter(|copy| is_bad(copy));
         blame.steps.extend(failed.take(3).map(|copy| run.packet_step(copy, noun)));

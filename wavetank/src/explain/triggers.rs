@@ -7,10 +7,11 @@ use wavetank_scenarios::CheckedScenario;
 use wavetank_sim_core::plan::{Action, Entry, SlotSet, Start, When};
 
 use super::{
-    Experiments, Explanation, Problem, Proof, Trigger, TriggerSet,
+    Experiments, Explanation, Problem, Proof, Trigger, TriggerSet, consul,
     evidence::{self, Blame, UNCLEAR, time},
-    experiments::{Trial, is_lower},
+    experiments::{MAX_SEEDS, Trial, is_lower},
     explain, explain_with, problems,
+    remedies::{unify, value_at},
 };
 use crate::{Error, conditions::Halt, study};
 
@@ -30,12 +31,14 @@ const OPTIONS: [&str; 11] = [
     "name_of",
     "node_id_of",
 ];
-/// The options of events that an operator cannot choose.
-const ACCIDENTS: [&str; 2] = ["kind", "address_of"];
+/// The options and settings that an operator cannot choose.
+const ACCIDENTS: [&str; 3] = ["kind", "address_of", "dns_lag"];
+/// The settings whose defaults cause outages that the standard conditions do not show.
+const PROTECTIONS: [&str; 4] = ["min_quorum", "cleanup_dead_servers", "discovery", "retry_join"];
 /// The settings that may be written directly under `cluster`.
 const SHORTHANDS: [&str; 5] = ["encryption", "label", "compat", "release", "lifeguard"];
 /// The keys that describe the cluster and its workload, and have no meaningful default.
-const STRUCTURE: [&str; 4] = ["servers", "writers", "write_to", "nodes"];
+const STRUCTURE: [&str; 6] = ["servers", "writers", "write_to", "nodes", "on", "preset"];
 
 /// The steps of the search, in order. Restarts and joins are removed after the faults, because a
 /// harmless crash can become an outage without its restart. Settings may be protective in the same
@@ -76,8 +79,15 @@ struct Reduced {
 fn resettable(key: &str) -> Option<String> {
     let parts: Vec<&str> = key.split('.').collect();
     let length = match parts[..] {
-        ["network", ..] => 2,
-        ["cluster", "config" | "consul" | "nomad", key, ..] if !STRUCTURE.contains(&key) => 3,
+        ["network", ..] | ["cluster", "retry_join"] => 2,
+        ["dns", key, ..] if !STRUCTURE.contains(&key) => 2,
+        ["services", _, "check", _] => 4,
+        ["cluster", "config" | "consul" | "nomad" | "retry_join", key, ..]
+        | ["services" | "locks", _, key, ..]
+            if !STRUCTURE.contains(&key) =>
+        {
+            3
+        }
         ["cluster", "groups", _, "config", _, ..] => 5,
         ["timeline", _, _, key] if OPTIONS.contains(&key) || ACCIDENTS.contains(&key) => 4,
         _ => return None,
@@ -116,15 +126,9 @@ impl<'s, 'a> Search<'s, 'a> {
         paths.retain(|path| plan.timeline.len() <= 100 || !path.starts_with("timeline."));
         for path in paths {
             if lab.scenario.clone().set(&path, "null").check().is_ok_and(|new| new.plan != *plan) {
-                // A link or a map is shown with its keys.
-                let parts = settings.iter().filter_map(|(key, value)| {
-                    match key.strip_prefix(&path)?.strip_prefix('.') {
-                        Some(key) => Some(format!("{key}: {value}")),
-                        None => (*key == path).then(|| value.clone()),
-                    }
-                });
-                let value = parts.collect::<Vec<_>>().join(", ").replace('"', "");
-                let value = if value.contains(": ") { format!("{{{value}}}") } else { value };
+                let value = value_at(&settings, &path).unwrap_or_default();
+                let value =
+                    if value == "\"\"" { "none".to_owned() } else { value.replace('"', "") };
                 let stage =
                     if path.starts_with("network.") { Stage::Faults } else { Stage::Settings };
                 let trigger = Trigger { path, value, ..Trigger::default() };
@@ -191,8 +195,9 @@ impl<'s, 'a> Search<'s, 'a> {
     }
 
     /// Tests whether the problem is significantly rarer without a factor, with more seeds while that
-    /// is in doubt. Returns `None` if the factor makes little difference.
-    fn confirm(&mut self, factor: usize, removed: &Set) -> Result<Option<Trigger>, Halt> {
+    /// is in doubt. Also returns whether the factor makes much difference. Returns `None` if the
+    /// scenario is invalid without it.
+    fn confirm(&mut self, factor: usize, removed: &Set) -> Result<Option<(Trigger, bool)>, Halt> {
         let more = removed.iter().copied().chain([factor]).collect();
         let (Some(with), Some(without)) = (self.trial(removed), self.trial(&more)) else {
             return Ok(None);
@@ -206,15 +211,16 @@ impl<'s, 'a> Search<'s, 'a> {
                 both => both?,
             };
             let [before, after] = [&a, &b].map(|outcomes| outcomes.iter().sum::<f64>() as usize);
+            trigger.without = [after, seeds];
             if 3 * after >= 2 * before {
-                return Ok(None);
+                return Ok(Some((trigger, false)));
             }
-            (trigger.without, trigger.is_confirmed) = ([after, seeds], is_lower(&a, &b));
+            trigger.is_confirmed = is_lower(&a, &b);
             if trigger.is_confirmed {
                 break;
             }
         }
-        Ok(Some(trigger))
+        Ok(Some((trigger, true)))
     }
 
     /// Finds a smallest set of triggers among the factors that are not `excluded`.
@@ -226,11 +232,13 @@ impl<'s, 'a> Search<'s, 'a> {
             let all: Vec<_> = (0..self.factors.len()).filter(is_open).collect();
             self.reduce(&all, &mut removed)?;
             for index in all {
-                if !removed.contains(&index) {
-                    match self.confirm(index, &removed)? {
-                        Some(trigger) => found.triggers.push((index, trigger)),
-                        None => self.reduce(&[index], &mut removed)?,
+                if !removed.contains(&index)
+                    && let Some((trigger, matters)) = self.confirm(index, &removed)?
+                {
+                    if !matters {
+                        self.reduce(&[index], &mut removed)?;
                     }
+                    found.triggers.extend((!removed.contains(&index)).then_some((index, trigger)));
                 }
             }
         }
@@ -280,6 +288,14 @@ impl<'s, 'a> Search<'s, 'a> {
             let factor = &self.factors[*index];
             let entry = factor.event.map(|index| &checked.plan.timeline[index]);
             let text = format!("{} {}", trigger.path, trigger.value);
+            if trigger.is_confirmed && text.ends_with(".data wiped") {
+                let id = trigger.path.split('.').nth(1)?;
+                let sentence = format!("`{id}` restarted servers without their Raft state");
+                return Some(Blame {
+                    event: Some(id.to_owned()),
+                    ..Blame::new(consul::WIPED, sentence)
+                });
+            }
             let impairments = [
                 ("loss", evidence::LOSS),
                 ("bandwidth", evidence::BANDWIDTH),
@@ -301,13 +317,17 @@ impl<'s, 'a> Search<'s, 'a> {
         }))
     }
 
-    /// Returns the override that undoes a trigger, if an operator can do that.
+    /// Returns the overrides that undo a trigger, if an operator can do that safely.
     fn undo(&self, index: usize) -> Option<Vec<String>> {
         let Factor { trigger: Trigger { path, .. }, stage, .. } = &self.factors[index];
-        let is_accident = ACCIDENTS.contains(&path.rsplit('.').next()?);
-        (*stage == Stage::Settings && !is_accident).then_some(())?;
-        let settings = self.without(&[index].into())?.settings();
-        let default = settings.iter().find(|(key, _)| key == path).map_or("null", |pair| &pair.1);
+        let key = path.rsplit('.').next()?;
+        if *stage != Stage::Settings || ACCIDENTS.contains(&key) || PROTECTIONS.contains(&key) {
+            return None;
+        } else if matches!(key, "encryption" | "label") {
+            return unify(&self.lab.checked, key);
+        }
+        let default = value_at(&self.without(&[index].into())?.settings(), path);
+        let default = default.unwrap_or_else(|| if key == "data" { "kept" } else { "null" }.into());
         let path = path.strip_prefix("cluster.config.").unwrap_or(path);
         Some(vec![format!("{path}={}", default.replace('"', ""))])
     }
@@ -329,7 +349,13 @@ impl Experiments<'_> {
         proof.reproduced = [hits, self.seeds];
         let (mut search, mut sets) = (Search::new(self), Vec::new());
         // Fewer runs with the problem say nothing about what prevents it.
-        proof.is_complete = hits < 4 || Halt::allow_stop(search.find(&mut sets))?.is_some();
+        proof.is_complete = match hits {
+            ..4 => search.lab.seeds >= MAX_SEEDS,
+            _ => Halt::allow_stop(search.find(&mut sets))?.is_some(),
+        };
+        // The search follows only one of the triggers of each set.
+        proof.may_have_more = sets.len() == MAX_SETS
+            || sets.len() > 1 && sets.iter().any(|set| set.triggers.len() > 1);
         let blamed = found.cause.event.as_ref().map(|id| format!("timeline.{id}"));
         let has_blamed = |set: &Reduced| {
             set.triggers.iter().any(|(_, trigger)| Some(&trigger.path) == blamed.as_ref())

@@ -28,19 +28,19 @@ causes! {
     CRASHED_LEADER "stopped leader" "The leader stopped, and the followers waited for their election timeouts." ["raft_multiplier/5"]
     FROZEN_LEADER "frozen leader" "The leader froze, and the followers waited for their election timeouts." ["raft_multiplier/5"]
     ISOLATED_LEADER "isolated leader" "The leader could not reach a quorum in time, and stepped down." ["raft_multiplier/5", "raft_multiplier*2"]
-    NO_TRANSFER "leave without transfer" "The leader left without handing over to another server." ["cluster.consul.version=1.20.0", "raft_multiplier/5"]
-    HIGHER_TERM "higher term" "A server raised its term while it was isolated or leaving, and deposed the leader." ["leave_drain_time=0s", "pre_vote=true"]
-    LOST_QUORUM "lost quorum" "No server could reach a majority of the voters." ["servers+2 cluster.nodes+2", "timeline.{event}.rolling-restart.wait=healthy"]
-    NON_VOTER "server without a vote" "The quorum was lost while a running server was a non-voter or had been removed." ["min_quorum={servers}", "cleanup_dead_servers=false", "server_stabilization_time/5", "timeline.{event}.rolling-restart.wait=healthy"]
-    NO_PEERS "no Raft peers" "Before Consul 0.7, a server never campaigns if it is left alone or has cleared its peer list by leaving." ["cluster.consul.version=1.20.0"]
+    NO_TRANSFER "leave without transfer" "The leader left without handing over to another server." ["{upgrade}", "raft_multiplier/5"]
+    HIGHER_TERM "higher term" "A server raised its term while it was isolated or leaving, and deposed the leader." ["leave_drain_time=0s", "pre_vote=true", "{upgrade}"]
+    LOST_QUORUM "lost quorum" "No server could reach a majority of the voters." ["servers+2 cluster.nodes+2", "cluster.groups.{server_group}.nodes+2", "timeline.{event}={one_by_one}", "timeline.{event}.rolling-restart.wait=healthy"]
+    NON_VOTER "server without a vote" "The quorum was lost while a running server was a non-voter or had been removed." ["min_quorum={min_quorum}", "cleanup_dead_servers=false", "server_stabilization_time/5", "timeline.{event}.rolling-restart.wait=healthy"]
+    NO_PEERS "no Raft peers" "Before Consul 0.7, a server never campaigns if it is left alone or has cleared its peer list by leaving." ["{upgrade}"]
     NEW_ADDRESSES "new server addresses" "Raft dialed the addresses that the servers had before a restart." ["timeline.{event}.restart.address=same", "timeline.{event}.rolling-restart.address=same"]
-    WIPED "wiped data" "Servers restarted without their Raft state." []
-    BOOTSTRAP "bootstrap" "A new cluster waited for `bootstrap_expect` servers and its first election." ["raft_multiplier/5"]
+    WIPED "wiped data" "Servers restarted without their Raft state." ["timeline.{event}={one_by_one}", "timeline.{event}.rolling-restart.wait=healthy"]
+    BOOTSTRAP "bootstrap" "A new cluster waited for `bootstrap_expect` servers and its first election." ["bootstrap_expect={servers}", "raft_multiplier/5"]
     SELF_ELECTED "several bootstrap servers" "With `bootstrap_expect: 1`, each server formed its own cluster." ["bootstrap_expect={servers}"]
     DISK "stuck disk" "A frozen or slow disk held up Raft's writes." []
     GOSSIP_FAILED_LEADER "leader failed in gossip" "Followers do not forward requests to a leader that gossip has marked as failed." []
     BLOCKED_RPC "blocked RPC port" "A firewall blocked the servers' RPC port while gossip worked." []
-    HANGING_RPC "hanging RPC" "A call to a silent server hung until the server returned or a keep-alive failed." []
+    HANGING_RPC "hanging RPC" "A call to a silent server hung until the server returned or a keep-alive failed." ["{upgrade}"]
     ISOLATED_CLIENT "isolated client" "A client could not reach any server." []
     NO_SERVERS "no known servers" "A client's gossip pool had no live server." ["timeline.{event}.restart.address=same", "dead_node_reclaim_time=1s"]
     CHECK_INTERVAL "check interval" "A change of a service waited for its next check." ["services.{name}.check.interval/5", "services.{name}.check.ttl/2", "services.{name}.check.failures_before_critical/4"]
@@ -120,6 +120,13 @@ pub(super) const KINDS: &[Kind] = &[
         name: "split brain",
         thresholds: &[Topic::RaftSafety],
         explain: with_servers!(servers::split_brain),
+        ..OVERLAP
+    },
+    Kind {
+        metric: &metrics::VOTERS_CHECK,
+        name: "voter outage",
+        thresholds: &[Topic::FailureTolerance],
+        explain: with_servers!(servers::voter_outage),
         ..OVERLAP
     },
     STALE,
@@ -240,7 +247,11 @@ fn declared_dead(run: &Recording<'_>, name: &str, observer: Slot, at: Nanos) -> 
 
 impl Blame {
     /// Blames `cause`, as the consequence of `fault` if there is one.
-    fn after(fault: Option<Self>, cause: &'static super::Cause, sentence: String) -> Self {
+    pub(super) fn after(
+        fault: Option<Self>,
+        cause: &'static super::Cause,
+        sentence: String,
+    ) -> Self {
         match fault {
             Some(fault) => fault.leads_to(cause, sentence),
             None => Self::new(cause, sentence),
@@ -248,7 +259,11 @@ impl Blame {
     }
 
     /// Keeps the responsible event and the chain, but names a cause that follows from this one.
-    fn leads_to(self, cause: &'static super::Cause, consequence: impl AsRef<str>) -> Self {
+    pub(super) fn leads_to(
+        self,
+        cause: &'static super::Cause,
+        consequence: impl AsRef<str>,
+    ) -> Self {
         Self { cause, ..self.so(consequence) }
     }
 

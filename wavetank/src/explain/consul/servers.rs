@@ -17,6 +17,7 @@ use crate::{
     explain::{
         Problem, Step,
         evidence::{self, Blame, source, time},
+        joins,
         recording::Recording,
         seen::Seen,
     },
@@ -259,7 +260,14 @@ impl<'r> Servers<'r> {
             let faults = self.of(home).filter_map(|slot| self.down(slot, at));
             let last =
                 faults.max_by_key(|blame| blame.steps.iter().map(|step| step.time_ns).max())?;
-            return Some(last.leads_to(LOST_QUORUM, "No running server was a voter"));
+            let runs = self.of(home).any(|slot| self.down(slot, at).is_none());
+            let sentence =
+                if runs { "No running server was a voter" } else { "No server was running" };
+            return Some(last.leads_to(LOST_QUORUM, sentence));
+        }
+        let mut alone = empty.clone().filter_map(|view| joins::alone(run, view.slot, at));
+        if let Some(blame) = alone.find(|blame| blame.cause == joins::NO_DISCOVERY) {
+            return Some(blame.so("No server found `bootstrap_expect` servers in gossip"));
         }
         let sentence = match (self.settings.bootstrap_expect, views.len()) {
             (Some(expect), running) if running < expect as usize => {
@@ -402,6 +410,20 @@ pub(super) fn election(all: &Servers<'_>, problem: &Problem, _: &mut Vec<Step>) 
         |home| Requests::new(all, all.leader(home, last)?, Need::Commit, true).commit(last);
     all.leaderless(homes.clone().min_by_key(distance)?, last)
         .or_else(|| homes.clone().find_map(stalled))
+}
+
+/// Explains why a voter could not take part in Raft.
+pub(super) fn voter_outage(
+    all: &Servers<'_>,
+    problem: &Problem,
+    _: &mut Vec<Step>,
+) -> Option<Blame> {
+    let voter = all.run.slot(&problem.subject)?;
+    prevailing(problem.from_ns, problem.until_ns.unwrap_or(all.run.end), |at| {
+        let path = || all.path(all.leader(all.home(voter), at)?, voter, at).filter(is_total);
+        let disk = || all.disk(voter, at, all.settings.config.raft.election_timeout);
+        all.down(voter, at).or_else(path).or_else(disk)
+    })
 }
 
 /// Explains why a datacenter has several leaders.

@@ -1,7 +1,7 @@
 version: 1
 name: clusters-merge
 seeds: 5
-duration: 20m
+duration: 7m
 cluster:
   preset: alertmanager
   release: "0.20.0"
@@ -14,6 +14,6 @@ timeline:
   - {at: 1s, join: {nodes: {group: team-b}, via: team-b-0}}
   - {at: 2m, crash: {nodes: team-a-2, kind: host}}
   - {at: 130s, restart: {nodes: team-a-2, address: new, name: new, via: team-a-0}}
-  - {at: 10m, crash: {nodes: team-b-2, kind: host}}
-  - {at: 610s, join: {nodes: team-b-2, address_of: team-a-2, via: team-b-0}}
-  - {at: 3m, every: 30s, until: 18m, alert: {}}
+  - {at: 5m, crash: {nodes: team-b-2, kind: host}}
+  - {at: 310s, join: {nodes: team-b-2, address_of: team-a-2, via: team-b-0}}
+  - {at: 3m, every: 30s, until: 6m, alert: {}}

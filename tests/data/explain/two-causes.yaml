@@ -1,6 +1,6 @@
 version: 1
 name: two-causes
-duration: 4m
+duration: 2m
 cluster: {preset: consul-lan, nodes: 10, consul: {servers: 3}}
 timeline:
   - {at: 30s, for: 60s, id: a, disk: servers}

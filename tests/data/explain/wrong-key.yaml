@@ -1,6 +1,6 @@
 version: 1
 name: wrong-key
-duration: 5m
+duration: 3m
 cluster:
   preset: consul-lan
   encryption: v1
@@ -10,4 +10,4 @@ cluster:
   consul: {version: "1.7.4", servers: [server, reinstalled], bootstrap_expect: 3}
 timeline:
   - {at: 30s, crash: {nodes: server-2, kind: host}}
-  - {at: 3m, join: reinstalled-0}
+  - {at: 60s, join: reinstalled-0}

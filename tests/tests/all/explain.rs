@@ -164,15 +164,20 @@ fn experiments_find_the_triggers_of_known_incidents() {
             "no Raft peers",
             "version",
         ),
-        ("discovery-fails", "discovery-outage-1", "Cause: discovery outage", "discovery=static"),
+        (
+            "discovery-fails",
+            "discovery-outage-1 discovery",
+            "Cause: discovery outage",
+            "max_join_retries=0",
+        ),
         ("frozen-holder", "freeze", "Only the agent was paused", "lock_delay"),
         ("leaving-follower", "cycle version leave", "Begins to leave", "leave=false"),
-        ("long-and-brief-symptoms", "partition-1", "partition death (", ""),
+        ("long-and-brief-symptoms", "partition-1", "partition death (", "suspicion_mult"),
         ("removed-server", "first second", "Cause: server without a vote", "min_quorum=3"),
         ("three-leaders", "bootstrap_expect", "`bootstrap_expect: 1`", "bootstrap_expect=3"),
         ("tiny-delay", "loss", "Cause: packet loss", "suspicion_mult"),
         ("tiny-loss", "culprit f", "Cause: stale server. `culprit`", "allow_stale=false"),
-        ("two-causes", "b | a", "Other cause: stuck disk", ""),
+        ("two-causes", "b | a", "Other cause: stuck disk", "none"),
         ("wrong-key", "join-1 encryption", "Cause: wrong key", "encryption"),
     ];
     all.into_par_iter().for_each(|(name, triggers, part, change)| {
@@ -180,6 +185,7 @@ fn experiments_find_the_triggers_of_known_incidents() {
         let problem = first_problem(&scenario).unwrap();
         let found = experiments(&scenario, &problem, DEFAULT_BUDGET).explain().unwrap();
         let (text, changes) = (found.text(200, false), found.candidates.concat().join(" "));
+        let changes = if changes.is_empty() { "none" } else { &changes };
         assert_eq!(confirmed(&found), triggers, "{text}");
         assert!(text.contains(part) && !text.contains("noise"), "{text}");
         assert!(changes.contains(change) && !changes.contains("raft_multiplier"), "{changes}");
@@ -188,10 +194,10 @@ fn experiments_find_the_triggers_of_known_incidents() {
 
 #[test]
 fn only_remedies_that_help_without_harm_are_listed() {
-    // The file, a remedy that is listed, and a candidate that is not.
+    // The file, a remedy that is listed, and a candidate that is tested and rejected.
     let all = [
-        ("clusters-merge", "team-b.config.label=b", "gossip_nodes=4"),
-        ("mimir-zone-loss", "forget: [a-0, ", "auto_forget=1m"),
+        ("clusters-merge", "team-b.config.label=b", "push_pull_interval=10s"),
+        ("mimir-zone-loss", "forget: [a-0, ", "auto_forget=1m cautious_forget=true"),
         ("removed-server", "min_quorum=3", "raft_multiplier=1"),
     ];
     all.into_par_iter().for_each(|(name, good, bad)| {
@@ -199,9 +205,100 @@ fn only_remedies_that_help_without_harm_are_listed() {
         let problem = first_problem(&scenario).unwrap();
         let mut experiments = experiments(&scenario, &problem, DEFAULT_BUDGET / 8);
         let mut found = experiments.explain().unwrap();
-        found.candidates.insert(0, vec![bad.to_owned()]);
-        let text = experiments.remedies(&found, Some(8)).unwrap().text(200, false);
+        found.candidates.insert(0, bad.split(' ').map(str::to_owned).collect());
+        let remedies = experiments.remedies(&found, Some(8)).unwrap();
+        let text = remedies.text(200, false);
         assert!(text.contains(good) && !text.contains(bad), "{text}");
+        assert!(remedies.rejected > 0, "{text}");
+    });
+}
+
+const SERF: &str = "preset: serf-lan, nodes: 4";
+const CONSUL: &str = "preset: consul-lan, nodes: 3, consul: {servers: 3";
+const TWO_GROUPS: &str = "groups: [{name: a, nodes: 3}, {name: b, nodes: 1, start: stopped";
+
+/// Returns a scenario whose events are separated by semicolons. `cluster` may have more sections.
+fn inline(cluster: &str, seconds: u32, events: &str) -> Scenario {
+    let (cluster, sections) = cluster.split_once('\n').unwrap_or((cluster, ""));
+    let events: Vec<_> = events.split_terminator("; ").collect();
+    let text = common::text(cluster, "", &format!("{seconds}s"), &events);
+    Scenario::parse(&format!("{text}{sections}\n")).unwrap()
+}
+
+#[test]
+fn a_traced_cause_suggests_changes_that_the_product_has() {
+    // The cluster, the events, the cause, a change that is suggested, and one that is not.
+    #[rustfmt::skip]
+    let all = [
+        (format!("{SERF}, retry_join: {{nodes: node-0, max: 1, interval: 5s}}"),
+            "at: 1s, for: 60s, partition: node-3; at: 2s, restart: node-3",
+            "join retry limit. `partition-1`", "retry_join.max=0", "discovery"),
+        (format!("{SERF}, retry_join: none"), "at: 1s, leave: node-3; at: 20s, restart: node-3",
+            "no join address", "retry_join={nodes: all", "force-leave"),
+        (format!("{SERF}, retry_join: node-0"),
+            "at: 1s, restart: {nodes: node-0, address: new, name: new, via: node-1}; \
+             at: 20s, restart: {nodes: node-3, address: new, name: new}",
+            "stale join address", "discovery=dns", "nodes: all"),
+        (format!("preset: memberlist-lan, {TWO_GROUPS}}}]"),
+            "at: 1s, crash: a-0; at: 20s, join: {nodes: b-0, via: a-0}",
+            "stopped join target", "retry_join={nodes: all", "suspicion_mult"),
+        (format!("{CONSUL}}}, start: joining, retry_join: {{nodes: servers, discovery: dns, max: 99}}"),
+            "at: 0s, discovery-outage: all", "discovery outage", "max=0", "discovery=static"),
+        (format!("{CONSUL}, bootstrap_expect: 5}}, start: joining"), "",
+            "bootstrap", "bootstrap_expect=3", "null"),
+        (format!("{CONSUL}}}"), "at: 1s, restart: {nodes: all, delay: 2m}",
+            "No server was available", "rolling-restart: {wait: healthy", "delay"),
+        ("preset: consul-lan, consul: {servers: [a, b]}, groups: [{name: a, nodes: 2}, {name: b, nodes: 1}]".into(),
+            "at: 1s, crash: {nodes: {group: a}}", "lost quorum", "groups.b.nodes=3", "cluster.nodes"),
+        ("preset: consul-lan, nodes: 5, consul: {servers: 5, version: '1.4.0'}".into(),
+            "at: 1s, crash: node-4; at: 50s, crash: [node-0, node-1]; at: 60s, restart: node-4",
+            "server without a vote", "cleanup_dead_servers=false", "min_quorum"),
+        ("preset: alertmanager, nodes: 4".into(), "at: 1s, for: 15s, pause: node-3",
+            "frozen node", "probe_interval=2s", "reconnect"),
+        ("preset: loki, nodes: 4".into(), "at: 1s, crash: node-3",
+            "no auto-forget", "auto_forget=1m0s cautious_forget=true", "suspicion_mult"),
+    ];
+    all.into_par_iter().for_each(|(cluster, events, cause, good, bad)| {
+        let scenario = inline(&cluster, 160, events);
+        let found =
+            explain::explain(&scenario.check().unwrap(), &first_problem(&scenario).unwrap());
+        let text = format!("{}{}", found.text(200, false), found.candidates.concat().join(" "));
+        let changes = text.lines().last().unwrap();
+        assert!(text.contains(cause) && changes.contains(good) && !changes.contains(bad), "{text}");
+    });
+}
+
+#[test]
+fn triggers_lead_to_actions_that_keep_the_cluster_safe() {
+    // The cluster, the duration, the events, parts of the output, and a text that it must not have.
+    #[rustfmt::skip]
+    let all: [(String, _, _, &[&str], _); _] = [
+        (format!("preset: serf-lan, encryption: v1, {TWO_GROUPS}, config: {{encryption: none}}}}]"), 100,
+            "at: 1s, join: b-0", &["the same gossip key", "b.config.encryption={version: 1"], "✓ cluster.encryption=none"),
+        (format!("preset: serf-lan, label: prod, {TWO_GROUPS}, config: {{label: none}}}}]"), 100,
+            "at: 1s, join: b-0", &["b.config.label=none", "b.config.label=prod"], "Worst cost"),
+        (format!("{CONSUL}, min_quorum: 3}}"), 90, "at: 1s, id: c, crash: {nodes: {nodes: followers, pick: 1}}",
+            &["`c` stopped node-", "Run `force-leave`", "8 → 0 of 8"], "min_quorum=0"),
+        (format!("{CONSUL}}}"), 40, "at: 1s, restart: {nodes: all, delay: 1s, data: wiped}",
+            &["Cause: wiped data", "Keep the data directory"], "null"),
+        (format!("{CONSUL}}}"), 60, "at: 1s, crash: node-0; at: 1s, crash: node-1; at: 1s, crash: node-2",
+            &["More may exist", "ineffective or harmful: Add two servers."], "✓ Add"),
+        (format!("{CONSUL}}}, start: empty"), 80, "", &["Cause (unconfirmed): no join address"], "too rare"),
+        (format!("{CONSUL}}}\nservices: {{web: {{nodes: all, check: {{interval: 2s, failures_before_critical: 9}}}}}}\n\
+                  thresholds: {{dns.stale_time: max < 5s}}"), 25, "at: 1s, fail-service: {service: web, nodes: node-1}",
+            &["failures_before_critical=9: 0 of 8", "interval=1s", "total duration down"], "400ms"),
+        ("preset: memberlist-lan, nodes: 8".into(), 25, "at: 1s, for: 15s, pause: node-3",
+            &["Worst cost: slower failure detection"], "cost: possibly"),
+        (SERF.into(), 60, "at: 1s, bad-address: node-2", &["unreachable address", "knows no setting"], "probe_interval"),
+    ];
+    all.into_par_iter().for_each(|(cluster, seconds, events, parts, bad)| {
+        let scenario = inline(&cluster, seconds, events);
+        let problem = first_problem(&scenario).unwrap();
+        let mut experiments = experiments(&scenario, &problem, DEFAULT_BUDGET / 32);
+        let found = experiments.explain().unwrap();
+        let remedies = experiments.remedies(&found, Some(8)).unwrap();
+        let text = (found.text(200, false) + &remedies.text(200, false)).replace('\u{a0}', " ");
+        assert!(parts.iter().all(|part| text.contains(part)) && !text.contains(bad), "{text}");
     });
 }
 

@@ -83,7 +83,8 @@ impl Blame {
 
     /// Returns whether longer timeouts and more retries could only postpone the effects.
     pub fn is_final(&self) -> bool {
-        [WRONG_KEY, WRONG_LABEL, REUSED_NAME, BAD_ADDRESS, gossip::CORRECT].contains(&self.cause)
+        [WRONG_KEY, WRONG_LABEL, REUSED_NAME, BAD_ADDRESS, joins::STALE_SEED, gossip::CORRECT]
+            .contains(&self.cause)
     }
 
     pub fn finding(&self) -> Finding {

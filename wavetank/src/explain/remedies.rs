@@ -216,14 +216,16 @@ fn key(setting: &str) -> &str {
 }
 
 /// Returns whether the product's configuration has a key for each of the overrides.
-fn is_expressible(changed: &CheckedScenario, settings: &[String]) -> bool {
+fn is_expressible(old: &CheckedScenario, changed: &CheckedScenario, settings: &[String]) -> bool {
     let (product, pool) =
         product_of_preset(changed.preset.name).unwrap_or((Product::Memberlist, Pool::Lan));
     let options = ExportOptions { scenario: Some(changed), ..ExportOptions::default() };
     let cluster = &changed.plan.cluster;
     let configs = cluster.groups.iter().map(|group| &cluster.configs[usize::from(group.config)]);
     let mut refused = configs.filter_map(|c| export(product, pool, c, options).err()).flatten();
-    let names = settings.iter().filter(|setting| !setting.ends_with("=null"));
+    // A label that other nodes already have is available.
+    let is_known = |s: &str| s.ends_with("=null") || key(s) == "label" && old.labels.len() > 1;
+    let names = settings.iter().filter(|setting| !is_known(setting));
     let names: Vec<_> = names.map(|setting| key(setting)).collect();
     // This pair is Loki's `autoforget_unhealthy`, which exports do not write.
     names == ["auto_forget", "cautious_forget"]
@@ -268,7 +270,9 @@ impl Experiments<'_> {
                 scenario = Scenario::raw("remedy", &text);
             }
             let Ok(checked) = scenario.check() else { continue };
-            if plans.contains(&checked.plan) || !is_expressible(&checked, &remedy.settings) {
+            if plans.contains(&checked.plan)
+                || !is_expressible(&self.checked, &checked, &remedy.settings)
+            {
                 continue;
             }
             plans.push(checked.plan.clone());

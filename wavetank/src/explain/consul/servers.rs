@@ -262,7 +262,7 @@ impl<'r> Servers<'r> {
                 faults.max_by_key(|blame| blame.steps.iter().map(|step| step.time_ns).max())?;
             let runs = self.of(home).any(|slot| self.down(slot, at).is_none());
             let sentence =
-                if runs { "No running server was a voter" } else { "No server was running" };
+                if runs { "No running server was a voter" } else { "No server was available" };
             return Some(last.leads_to(LOST_QUORUM, sentence));
         }
         let mut alone = empty.clone().filter_map(|view| joins::alone(run, view.slot, at));

@@ -339,7 +339,7 @@ fn a_cpu_limit_without_effect_gets_a_warning() {
         |how: &str| warnings("nodes: 3", &format!("{{at: 1s, slow: {{nodes: all, {how}}}}}"));
     for how in ["cpu: 0.1%", "cpu: 20%, service: 5ms"] {
         let told = slow(how);
-        assert!(told.contains("no noticeable effect") && told.contains("use `pause`"), "{told}");
+        assert!(told.contains("no noticeable effect") && told.contains("use `starve`"), "{told}");
     }
     for how in ["cpu: 0.0001%", "service: 5ms", "cpu: 1%, service: 1s"] {
         assert_eq!(slow(how), "", "{how}");

@@ -61,6 +61,9 @@ pub(super) fn two_centers<'a>(incident: &Incident<'a>) -> Option<[&'a str; 2]> {
 }
 
 pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
+    if let Some(found) = without_failed_probes(incident) {
+        return Some(found);
+    }
     let pair = |event: &'a Event| [incident.author(event), &*event.node];
     let mut pairs: Vec<_> = incident.of(FAILED).map(pair).collect();
     // A candidate that reaches no voter is the one that is isolated.
@@ -72,8 +75,8 @@ pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     if pairs.is_empty() {
         pairs.extend(incident.of(&[Failed, Marked, FallbackFailed]).map(pair));
     }
-    if let Some(found) = without_failed_probes(incident) {
-        return Some(found);
+    if pairs.is_empty() {
+        return None;
     }
     let peers: BTreeSet<&str> = pairs.iter().map(|pair| pair[1]).collect();
     let is_dead = |peer: &&str| incident.of(&[Failed]).any(|event| event.node == **peer);
@@ -81,12 +84,10 @@ pub(super) fn diagnose<'a>(incident: &Incident<'a>) -> Option<Finding<'a>> {
     let is_observer = 2 * peers.len() < incident.cluster.members.len()
         && incident.of(&[UdpFailed]).next().is_none()
         && peers.iter().take(20).all(is_dead);
-    let node =
-        center(pairs.first().map(|_| &pairs)?).filter(|node| peers.contains(node) || !is_observer);
-    Some(node.map_or_else(
-        || widespread(incident, &pairs),
-        |node| Suspected::new(incident, node).diagnose(),
-    ))
+    Some(match center(&pairs).filter(|node| peers.contains(node) || !is_observer) {
+        Some(node) => Suspected::new(incident, node).diagnose(),
+        None => widespread(incident, &pairs),
+    })
 }
 
 /// Diagnoses logs that show no failed probe, because there was none or because of the log level.

@@ -1,6 +1,9 @@
-// Package rig runs clusters of unmodified HashiCorp memberlist in virtual time. All nodes run in
-// one process over an in-memory transport, inside a testing/synctest bubble, where time advances
-// only when every goroutine is blocked. Machine load therefore does not affect the results.
+// Package rig runs clusters of unmodified HashiCorp memberlist and Serf in virtual time. All nodes
+// run in one process over an in-memory transport, inside a testing/synctest bubble, where time
+// advances only when every goroutine is blocked. Machine load therefore does not affect the results.
+//
+// The package only records events. tests/src/real_memberlist/statistics.rs computes the statistics,
+// with the same code for real and simulated clusters.
 package rig
 
 import (
@@ -10,54 +13,50 @@ import (
 	"math/rand"
 	"net"
 	"runtime"
-	"sort"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/hashicorp/serf/serf"
 )
 
-// Settings describes a cluster and its experiment. The fields match Cell in
-// tests/src/real_memberlist/cell.rs.
+// Settings describes a cluster and its experiment. Cell in tests/src/real_memberlist/cell.rs
+// documents the fields.
 type Settings struct {
-	Kind    string  `json:"kind"` // crash, update, loss, freeze, partition, restart
-	Nodes   int     `json:"nodes"`
-	Loss    float64 `json:"loss"` // UDP loss rate during the measurement
-	Latency int     `json:"latency_us"`
+	Kind      string  `json:"kind"`
+	Nodes     int     `json:"nodes"`
+	Serf      bool    `json:"serf"`
+	MetaBytes int     `json:"meta_bytes"`
+	JoinEvery int     `json:"join_every_ms"`
+	Settle    float64 `json:"settle_s"`
+	Loss      float64 `json:"loss"`
+	Latency   int     `json:"latency_us"`
 
+	GossipInterval  int  `json:"gossip_interval_ms"`
+	GossipNodes     int  `json:"gossip_nodes"`
+	ProbeInterval   int  `json:"probe_interval_ms"`
 	SuspicionMult   int  `json:"suspicion_mult"`
 	SuspicionMax    int  `json:"suspicion_max_timeout_mult"`
 	AwarenessMax    int  `json:"awareness_max_multiplier"`
 	DisableTCPPings bool `json:"disable_tcp_pings"`
 	RetransmitMult  int  `json:"retransmit_mult"`
+	Processors      int  `json:"processors"`
 
-	Picked     int     `json:"picked"`     // number of paused or partitioned nodes
-	For        float64 `json:"for_s"`      // length of each pause, partition or downtime
-	Awake      float64 `json:"awake_s"`    // time between pauses
-	Times      int     `json:"times"`      // number of crashes, updates, restarts or pauses
-	After      float64 `json:"after_s"`    // observation time after the last event
-	Processors int     `json:"processors"` // with 1, the socket is drained before gossip is handled
+	Picked int     `json:"picked"`
+	For    float64 `json:"for_s"`
+	Awake  float64 `json:"awake_s"`
+	Times  int     `json:"times"`
+	After  float64 `json:"after_s"`
 }
 
-// EventKind is the type of a recorded Event.
-type EventKind int
-
-const (
-	Joined           EventKind = iota // NotifyJoin
-	MarkedDead                        // NotifyLeave
-	Updated                           // NotifyUpdate
-	Suspected                         // the observer's probe of the subject failed
-	Refuted                           // the observer refuted a suspect or dead message
-	PingTimedOut                      // the observer's direct ping timed out
-	SuspicionExpired                  // the observer's suspicion of the subject expired
-)
-
+// Event is one line of the record. Kind in tests/src/real_memberlist/record.rs documents the kinds.
 type Event struct {
 	T                 time.Duration
+	Kind              string
 	Observer, Subject int
-	Kind              EventKind
-	Meta              string
 }
 
 type Cluster struct {
@@ -75,26 +74,25 @@ type node struct {
 	i       int
 	p       *transport
 	m       *memberlist.Memberlist
+	s       *serf.Serf // nil without Serf
 	meta    string
 	crashed bool
 }
 
-func (c *Cluster) record(observer, subject int, kind EventKind, meta string) {
+func (c *Cluster) record(kind string, observer, subject int) {
 	c.mu.Lock()
-	c.events = append(c.events, Event{time.Since(c.startedAt), observer, subject, kind, meta})
+	c.events = append(c.events, Event{time.Since(c.startedAt), kind, observer, subject})
 	c.mu.Unlock()
 }
 
-func nodeIndex(name []byte) int {
-	i := bytes.Index(name, []byte("node-"))
-	if i < 0 || i+8 > len(name) {
-		return -1
-	}
-	k, err := strconv.Atoi(string(name[i+5 : i+8]))
+func nodeName(i int) string { return fmt.Sprintf("node-%03d", i) }
+
+func nodeIndex(name string) int {
+	i, err := strconv.Atoi(strings.TrimPrefix(name, "node-"))
 	if err != nil {
-		return -1
+		panic(err)
 	}
-	return k
+	return i
 }
 
 // These methods implement memberlist.Delegate and memberlist.EventDelegate.
@@ -103,15 +101,31 @@ func (n *node) NotifyMsg([]byte)                {}
 func (n *node) GetBroadcasts(int, int) [][]byte { return nil }
 func (n *node) LocalState(bool) []byte          { return nil }
 func (n *node) MergeRemoteState([]byte, bool)   {}
-func (n *node) NotifyJoin(x *memberlist.Node)   { n.c.record(n.i, nodeIndex([]byte(x.Name)), Joined, "") }
-func (n *node) NotifyLeave(x *memberlist.Node) {
-	n.c.record(n.i, nodeIndex([]byte(x.Name)), MarkedDead, "")
-}
-func (n *node) NotifyUpdate(x *memberlist.Node) {
-	n.c.record(n.i, nodeIndex([]byte(x.Name)), Updated, string(x.Meta))
+func (n *node) NotifyJoin(x *memberlist.Node)   { n.c.record("joined", n.i, nodeIndex(x.Name)) }
+func (n *node) NotifyLeave(x *memberlist.Node)  { n.c.record("dead", n.i, nodeIndex(x.Name)) }
+func (n *node) NotifyUpdate(x *memberlist.Node) { n.c.record("received", n.i, nodeIndex(x.Name)) }
+
+// recordSerfEvents records what Serf delivers to the application, until Serf shuts down.
+func (n *node) recordSerfEvents(events <-chan serf.Event) {
+	kinds := map[serf.EventType]string{serf.EventMemberJoin: "joined", serf.EventMemberFailed: "dead"}
+	for {
+		select {
+		case <-n.p.closed:
+			return
+		case event := <-events:
+			switch e := event.(type) {
+			case serf.UserEvent:
+				n.c.record("received", n.i, nodeIndex(string(e.Payload)))
+			case serf.MemberEvent:
+				if kind, ok := kinds[e.Type]; ok {
+					n.c.record(kind, n.i, nodeIndex(e.Members[0].Name))
+				}
+			}
+		}
+	}
 }
 
-// Write parses the node's log, which is the only source for failed probes and refutations.
+// Write parses the node's log, which is the only source for failed probes, refutations and syncs.
 //
 // A failed probe ends at the same instant as a gossip tick, and so do some suspicions. On a real
 // machine, a quarter of those probes and an eighth of those suspicions finish before the tick
@@ -119,19 +133,21 @@ func (n *node) NotifyUpdate(x *memberlist.Node) {
 // logs the event often yields to reproduce those rates.
 func (n *node) Write(line []byte) (int, error) {
 	for _, l := range []struct {
-		text        string
-		kind        EventKind
-		yieldChance float64 // probability of yielding
+		text, kind  string
+		yieldChance float64
 	}{
-		{"memberlist: Suspect ", Suspected, 0.5}, {"memberlist: Marking ", SuspicionExpired, 0.75},
-		{"Refuting a ", Refuted, 0}, {"Failed ping: ", PingTimedOut, 0}, {"Failed UDP ping: ", PingTimedOut, 0},
+		{"memberlist: Suspect ", "suspected", 0.5}, {"memberlist: Marking ", "", 0.75},
+		{"Refuting a ", "refuted", 0}, {"Initiating push/pull", "synced", 0},
 	} {
-		if i := bytes.Index(line, []byte(l.text)); i >= 0 {
-			n.c.record(n.i, nodeIndex(line[i:]), l.kind, "")
-			if rand.Float64() < l.yieldChance {
-				for range 3 {
-					runtime.Gosched()
-				}
+		if !bytes.Contains(line, []byte(l.text)) {
+			continue
+		}
+		if l.kind != "" {
+			n.c.record(l.kind, n.i, n.i)
+		}
+		if rand.Float64() < l.yieldChance {
+			for range 3 {
+				runtime.Gosched()
 			}
 		}
 	}
@@ -140,129 +156,101 @@ func (n *node) Write(line []byte) (int, error) {
 
 func newCluster(s Settings, seed int64) *Cluster {
 	rng := rand.New(rand.NewSource(seed))
-	return &Cluster{Settings: s, rng: rng, startedAt: time.Now(),
+	return &Cluster{Settings: s, rng: rng, startedAt: time.Now(), nodes: make([]*node, s.Nodes),
 		w: &network{latency: time.Duration(s.Latency) * time.Microsecond, processors: s.Processors,
 			rng: rand.New(rand.NewSource(-seed)), transports: map[string]*transport{}}}
 }
 
-// add starts a process on the next address, or on the address of a crashed node.
-func (c *Cluster) add(previous *node) *node {
-	i := len(c.nodes)
-	if previous != nil {
-		i = previous.i
-	}
+func milliseconds(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// start starts the process of node i with no state, and joins the other nodes in via.
+func (c *Cluster) start(i int, via ...int) {
 	// Addresses are 16 bytes long, as when memberlist binds to 0.0.0.0.
-	n := &node{c: c, i: i, meta: "m0000000", p: c.w.newTransport(net.IPv4(10, 0, byte(1+i/250), byte(1+i%250)))}
+	ip := net.IPv4(10, 0, byte(1+i/250), byte(1+i%250))
+	n := &node{c: c, i: i, meta: strings.Repeat("m", c.MetaBytes), p: c.w.newTransport(ip)}
 	m := memberlist.DefaultLANConfig()
-	m.Name = fmt.Sprintf("node-%03d", i)
-	m.Transport, m.BindAddr, m.BindPort, m.AdvertisePort = n.p, n.p.ip.String(), gossipPort, gossipPort
-	m.Delegate, m.Events = n, n
+	m.Name = nodeName(i)
+	m.Transport, m.BindAddr, m.BindPort, m.AdvertisePort = n.p, ip.String(), gossipPort, gossipPort
 	m.Logger, m.LogOutput = log.New(n, "", 0), nil
 	m.EnableCompression = false
+	m.GossipInterval, m.GossipNodes = milliseconds(c.GossipInterval), c.GossipNodes
+	m.ProbeInterval = milliseconds(c.ProbeInterval)
 	m.SuspicionMult, m.SuspicionMaxTimeoutMult, m.AwarenessMaxMultiplier = c.SuspicionMult, c.SuspicionMax, c.AwarenessMax
 	m.DisableTcpPings, m.RetransmitMult = c.DisableTCPPings, c.RetransmitMult
+	c.record("started", i, i)
 	var err error
-	if n.m, err = memberlist.Create(m); err != nil {
+	if c.Serf {
+		events := make(chan serf.Event, 64)
+		go n.recordSerfEvents(events)
+		s := serf.DefaultConfig()
+		s.NodeName, s.MemberlistConfig, s.EventCh, s.Logger, s.LogOutput = m.Name, m, events, m.Logger, nil
+		// The agent's protocol version. Encoding the tag takes 10 bytes.
+		s.ProtocolVersion, s.Tags = 5, map[string]string{"meta": n.meta[10:]}
+		if n.s, err = serf.Create(s); err == nil {
+			n.m = n.s.Memberlist()
+		}
+	} else {
+		m.Delegate, m.Events = n, n
+		n.m, err = memberlist.Create(m)
+	}
+	if err != nil {
 		panic(err)
 	}
-	if previous != nil {
-		c.nodes[i] = n
-	} else {
-		c.nodes = append(c.nodes, n)
-	}
-	return n
-}
-
-func (c *Cluster) join(n *node, via ...int) {
+	c.nodes[i] = n
 	var names []string
-	for _, i := range via {
-		if i != n.i {
-			names = append(names, string(c.nodes[i].p.name))
+	for _, other := range via {
+		if other != i {
+			names = append(names, string(c.nodes[other].p.name))
 		}
 	}
-	go func() {
-		for range 5 {
-			if _, err := n.m.Join(names); err == nil {
-				return
-			}
-			time.Sleep(200 * time.Millisecond)
-		}
-	}()
+	switch {
+	case names == nil:
+	case c.Serf:
+		go n.s.Join(names, true)
+	default:
+		go n.m.Join(names)
+	}
 }
 
-func (c *Cluster) converged() bool {
-	for _, n := range c.nodes {
-		if !n.crashed && n.m.NumMembers() != c.Nodes {
-			return false
-		}
+// update changes a node's metadata. With Serf, it sends a user event instead.
+func (c *Cluster) update(n *node) {
+	c.record("updated", n.i, n.i)
+	if c.Serf {
+		go n.s.UserEvent("deploy", []byte(nodeName(n.i)), false)
+		return
 	}
-	return true
-}
-
-// start creates the nodes at uniformly random times within 3s, so that their tickers have random
-// phases. Each node joins a random earlier one, and rejoins if it missed another node's join. start
-// reports whether the cluster converged and became idle.
-func (c *Cluster) start() bool {
-	at := make([]time.Duration, c.Nodes)
-	for i := range at {
-		at[i] = time.Duration(c.rng.Int63n(int64(3 * time.Second)))
-	}
-	at[0] = 0
-	sort.Slice(at, func(a, b int) bool { return at[a] < at[b] })
-	for i := range at {
-		time.Sleep(at[i] - time.Since(c.startedAt))
-		if n := c.add(nil); i > 0 {
-			c.join(n, c.rng.Intn(i))
-		}
-	}
-	for range 12 {
-		for range 30 {
-			time.Sleep(100 * time.Millisecond)
-			if c.converged() {
-				return c.waitUntilIdle()
-			}
-		}
-		for _, n := range c.nodes {
-			if n.m.NumMembers() != c.Nodes {
-				c.join(n, c.rng.Intn(c.Nodes))
-			}
-		}
-	}
-	return false
-}
-
-// waitUntilIdle waits until gossip stops, which leaves one ping and one ack per node per second.
-func (c *Cluster) waitUntilIdle() bool {
-	for range 60 {
-		before := c.w.sent()
-		time.Sleep(time.Second)
-		if float64(c.w.sent()-before) < 2.3*float64(c.Nodes) {
-			return true
-		}
-	}
-	return false
+	n.meta = fmt.Sprintf("%0*d", c.MetaBytes, c.rng.Intn(1e8))
+	go n.m.UpdateNode(10 * time.Second)
 }
 
 func (c *Cluster) crash(n *node) {
+	c.record("crashed", n.i, n.i)
 	n.p.crash()
 	n.crashed = true
-	go n.m.Shutdown()
+	if c.Serf {
+		go n.s.Shutdown()
+	} else {
+		go n.m.Shutdown()
+	}
+}
+
+// waitForMembers waits until every running node lists this many members, or until the timeout.
+func (c *Cluster) waitForMembers(members int, timeout float64) {
+	differs := func(n *node) bool { return !n.crashed && n.m.NumMembers() != members }
+	for end := time.Now().Add(seconds(timeout)); time.Now().Before(end); {
+		if time.Sleep(100 * time.Millisecond); !slices.ContainsFunc(c.nodes, differs) {
+			return
+		}
+	}
 }
 
 // stop shuts down all nodes and waits for their goroutines, which must exit before the bubble ends.
 func (c *Cluster) stop() {
 	for _, n := range c.nodes {
 		if !n.crashed {
-			n.p.crash()
+			c.crash(n)
 			n.p.resume()
-			n.m.Shutdown()
 		}
 	}
-	time.Sleep(2 * time.Minute)
-}
-
-func (c *Cluster) eventsFrom(k int) []Event {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return append([]Event(nil), c.events[k:]...)
+	time.Sleep(10 * time.Minute)
 }

@@ -1,220 +1,154 @@
 package rig
 
+// This file has the scripts of the experiments. tests/src/real_memberlist/simulated.rs writes the
+// same scripts as scenarios.
+
 import (
-	"math"
-	"sort"
+	"slices"
 	"time"
 )
 
-// Results holds the statistics of one cluster, under the same names as in the Rust code. Statistics
-// with no value are omitted.
-type Results map[string]float64
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-func fromSeconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+func (c *Cluster) sleepUntil(t time.Duration) { time.Sleep(t - time.Since(c.startedAt)) }
 
-func (c *Cluster) run() Results {
+func (c *Cluster) sleepBetween(from, to float64) {
+	time.Sleep(seconds(from + (to-from)*c.rng.Float64()))
+}
+
+func (c *Cluster) pick(n int) []int { return c.rng.Perm(c.Nodes)[:n] }
+
+// run starts the cluster, runs its experiment and returns the events.
+func (c *Cluster) run() []Event {
+	// Each node starts at a random time within its turn, so that the tickers have random phases.
+	turn := milliseconds(c.JoinEvery)
+	c.start(0)
+	for i := 1; i < c.Nodes; i++ {
+		c.sleepUntil(time.Duration((float64(i) + c.rng.Float64()) * float64(turn)))
+		c.start(i, 0)
+	}
+	c.sleepUntil(time.Duration(c.Nodes)*turn + seconds(c.Settle))
 	c.w.setLoss(c.Loss)
 	if c.Loss > 0 && c.Kind != "loss" {
 		time.Sleep(5 * time.Second)
 	}
-	switch c.Kind {
-	case "crash":
-		return c.crashes()
-	case "update":
-		return c.updates()
-	case "restart":
-		return c.restarts()
-	case "loss":
-		time.Sleep(fromSeconds(c.After))
-		return c.counts(0, nil)
-	case "freeze":
-		return c.pauses()
-	case "partition":
-		return c.partition()
-	}
-	panic("kind " + c.Kind)
-}
-
-// means averages each statistic over the trials that reached it, and tracks the fraction of trials
-// that never reached all nodes.
-type means struct {
-	sum, n map[string]float64
-	trials float64
-}
-
-func (m *means) add(first, half, all float64) {
-	if m.sum == nil {
-		m.sum, m.n = map[string]float64{}, map[string]float64{}
-	}
-	m.trials++
-	for k, v := range map[string]float64{"first": first, "half": half, "all": all, "all_less_first": all - first} {
-		if !math.IsNaN(v) {
-			m.sum[k] += v
-			m.n[k]++
-		}
-	}
-}
-
-func (m *means) results() Results {
-	f := Results{"not_reached": 1 - m.n["all"]/m.trials}
-	for k, v := range m.sum {
-		f[k] = v / m.n[k]
-	}
-	return f
-}
-
-// timeSpread waits until n observers have recorded a matching event, or until the timeout. It
-// returns the times to the first, half and all of them, in milliseconds.
-func (c *Cluster) timeSpread(n int, maxWait time.Duration, matches func(Event) bool) (first, half, all float64) {
-	seen, startedAt := len(c.eventsFrom(0)), time.Since(c.startedAt)
-	heard, at := map[int]bool{}, []float64{}
-	for end := time.Now().Add(maxWait); len(at) < n && time.Now().Before(end); {
-		time.Sleep(20 * time.Millisecond)
-		events := c.eventsFrom(seen)
-		seen += len(events)
-		for _, e := range events {
-			if matches(e) && !heard[e.Observer] && e.T-startedAt <= maxWait {
-				heard[e.Observer] = true
-				at = append(at, float64((e.T-startedAt).Microseconds())/1000)
-			}
-		}
-	}
-	sort.Float64s(at)
-	nth := func(k int) float64 {
-		if k <= len(at) {
-			return at[k-1]
-		}
-		return math.NaN()
-	}
-	return nth(1), nth((n + 1) / 2), nth(n)
-}
-
-func (c *Cluster) sleepBetween(from, to float64) {
-	time.Sleep(fromSeconds(from + (to-from)*c.rng.Float64()))
+	c.record("began", c.w.sent(), 0)
+	map[string]func(){
+		"crash": c.crashes, "update": c.updates, "outage": c.outages, "burst": c.burst,
+		"restart": c.restarts, "mass-restart": c.massRestart, "freeze": c.pauses,
+		"partition": c.partition, "loss": func() { time.Sleep(seconds(c.After)) },
+	}[c.Kind]()
+	c.record("ended", c.w.sent(), 0)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.events)
 }
 
 // crashes kills one node at a time, each 4s to 6s after all nodes detected the previous crash.
-func (c *Cluster) crashes() Results {
-	var m means
-	alive := c.rng.Perm(c.Nodes)
-	for range c.Times {
+func (c *Cluster) crashes() {
+	for before, i := range c.pick(c.Times) {
 		c.sleepBetween(4, 6)
-		victim := c.nodes[alive[0]]
-		alive = alive[1:]
-		c.crash(victim)
-		m.add(c.timeSpread(len(alive), 90*time.Second, func(e Event) bool {
-			return e.Kind == MarkedDead && e.Subject == victim.i && !c.nodes[e.Observer].crashed
-		}))
+		c.crash(c.nodes[i])
+		c.waitForMembers(c.Nodes-before-1, 300)
 	}
-	return m.results()
 }
 
-// updates changes a random node's metadata every 5s. An update that takes more than 3s counts as
-// not delivered by gossip.
-func (c *Cluster) updates() Results {
-	var m means
-	for i := range c.Times {
+// updates sends an update from a random node every 5s.
+func (c *Cluster) updates() {
+	for range c.Times {
 		startedAt := time.Now()
 		c.sleepBetween(1, 2)
-		n := c.nodes[c.rng.Intn(c.Nodes)]
-		n.meta = string([]byte{'u', byte('0' + i/100%10), byte('0' + i/10%10), byte('0' + i%10), '0', '0', '0', '0'})
-		meta := n.meta
-		go n.m.UpdateNode(10 * time.Second)
-		m.add(c.timeSpread(c.Nodes-1, 3*time.Second, func(e Event) bool {
-			return e.Kind == Updated && e.Subject == n.i && e.Observer != n.i && e.Meta == meta
-		}))
+		c.update(c.nodes[c.rng.Intn(c.Nodes)])
 		time.Sleep(5*time.Second - time.Since(startedAt))
 	}
-	return m.results()
 }
 
-// restarts kills a random node and restarts it with no state. It rejoins through the first two
-// nodes.
-func (c *Cluster) restarts() Results {
-	first := len(c.eventsFrom(0))
+// outages sends updates, and isolates random nodes from the earliest time of each update.
+func (c *Cluster) outages() {
+	sides := make([][]int, c.Times)
+	for i := range sides {
+		sides[i] = c.pick(c.Picked)
+	}
+	go func() {
+		time.Sleep(time.Second)
+		for _, side := range sides {
+			c.isolate(side)
+			time.Sleep(seconds(5 - c.For))
+		}
+	}()
+	c.updates()
+}
+
+// burst sends updates from many nodes at once.
+func (c *Cluster) burst() {
+	c.sleepBetween(1, 2)
+	for _, i := range c.pick(c.Picked) {
+		c.update(c.nodes[i])
+	}
+	time.Sleep(seconds(c.After))
+}
+
+// restarts kills a random node and restarts it. It rejoins through the first two nodes.
+func (c *Cluster) restarts() {
 	for range c.Times {
 		c.sleepBetween(4, 6)
 		n := c.nodes[c.rng.Intn(c.Nodes)]
 		c.crash(n)
-		time.Sleep(fromSeconds(c.For))
-		c.join(c.add(n), 0, 1)
-		time.Sleep(fromSeconds(c.After))
+		time.Sleep(seconds(c.For))
+		c.start(n.i, 0, 1)
+		time.Sleep(seconds(c.After))
 	}
-	return c.counts(first, nil)
 }
 
-// counts tallies the events from index first onward. Deaths are split by whether the subject and
-// the observer are paused nodes.
-func (c *Cluster) counts(first int, pausedNodes map[int]bool) Results {
-	f := Results{"suspicions": 0, "refutations": 0, "deaths": 0}
-	if pausedNodes != nil {
-		f["ill_dead"], f["deaths_of_ill"], f["deaths_of_healthy"], f["deaths_of_healthy_at_all"] = 0, 0, 0, 0
+// massRestart kills the last nodes and restarts them at once. They rejoin through the first two.
+func (c *Cluster) massRestart() {
+	c.sleepBetween(0, 120)
+	for _, n := range c.nodes[c.Nodes-c.Picked:] {
+		c.crash(n)
 	}
-	dead := map[int]bool{}
-	for _, e := range c.eventsFrom(first) {
-		switch e.Kind {
-		case Suspected:
-			f["suspicions"]++
-		case Refuted:
-			f["refutations"]++
-		case MarkedDead:
-			f["deaths"]++
-			if pausedNodes == nil {
-				continue
-			}
-			if pausedNodes[e.Subject] && !dead[e.Subject] {
-				dead[e.Subject] = true
-				f["ill_dead"]++
-			}
-			if !pausedNodes[e.Subject] {
-				f["deaths_of_healthy_at_all"]++
-			}
-			if pausedNodes[e.Subject] && !pausedNodes[e.Observer] {
-				f["deaths_of_ill"]++
-			} else if !pausedNodes[e.Subject] && !pausedNodes[e.Observer] {
-				f["deaths_of_healthy"]++
-			}
-		}
+	time.Sleep(seconds(c.For))
+	for i := c.Nodes - c.Picked; i < c.Nodes; i++ {
+		c.start(i, 0, 1)
 	}
-	return f
+	c.waitForMembers(c.Nodes, c.After)
 }
 
 // pauses repeatedly pauses the same set of nodes.
-func (c *Cluster) pauses() Results {
-	first, pausedNodes := len(c.eventsFrom(0)), map[int]bool{}
-	chosen := c.rng.Perm(c.Nodes)[:c.Picked]
-	for _, i := range chosen {
-		pausedNodes[i] = true
-	}
+func (c *Cluster) pauses() {
+	chosen := c.pick(c.Picked)
 	for range c.Times {
 		for _, i := range chosen {
+			c.record("picked", i, i)
 			c.nodes[i].p.pause()
 		}
-		time.Sleep(fromSeconds(c.For))
+		time.Sleep(seconds(c.For))
 		for _, i := range c.rng.Perm(len(chosen)) {
 			c.nodes[chosen[i]].p.resume()
 		}
-		time.Sleep(fromSeconds(c.Awake))
+		time.Sleep(seconds(c.Awake))
 	}
-	time.Sleep(fromSeconds(c.After))
-	return c.counts(first, pausedNodes)
+	time.Sleep(seconds(c.After))
 }
 
-// partition isolates some nodes at a random time within one minute. From 33 nodes up, nodes that
-// start together run push/pull in the same part of each minute, so a fixed start time would bias
-// the time to heal.
-func (c *Cluster) partition() Results {
-	time.Sleep(fromSeconds(38+60*c.rng.Float64()) - time.Since(c.startedAt))
-	for _, i := range c.rng.Perm(c.Nodes)[:c.Picked] {
+// partition isolates some nodes at a random time within two minutes. Nodes that start together run
+// push/pull in the same part of each interval, so a fixed start time would bias the time to heal.
+func (c *Cluster) partition() {
+	c.sleepBetween(0, 120)
+	c.isolate(c.pick(c.Picked))
+	c.waitForMembers(c.Nodes, c.After)
+}
+
+// isolate separates these nodes from the rest, and returns when the partition ends.
+func (c *Cluster) isolate(side []int) {
+	for _, i := range side {
+		c.record("picked", i, i)
 		c.nodes[i].p.side = 1
 	}
 	c.w.setPartitioned(true)
-	time.Sleep(fromSeconds(c.For))
+	time.Sleep(seconds(c.For))
 	c.w.setPartitioned(false)
-	for healed := time.Now(); time.Since(healed) < fromSeconds(c.After); time.Sleep(100 * time.Millisecond) {
-		if c.converged() {
-			return Results{"split": 0, "heal_s": time.Since(healed).Seconds()}
-		}
+	for _, i := range side {
+		c.nodes[i].p.side = 0
 	}
-	return Results{"split": 1}
+	c.record("healed", 0, 0)
 }

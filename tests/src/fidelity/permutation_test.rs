@@ -6,7 +6,7 @@
 //! difference exceeds that of 99% of the shuffles. An accurate simulator therefore fails 1% of the
 //! time, regardless of the number of rows or their correlation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_protocol::rng::{Rng, RngKeys};
 
@@ -99,8 +99,8 @@ pub fn judge(cells: &[Clusters]) -> Judgement {
     let mut differences = Vec::new();
     let mut max_difference = 0.0f64;
     for clusters in cells {
-        let measures: Vec<&String> =
-            clusters.found.first().map_or(Vec::new(), |f| f.keys().collect());
+        let measured = clusters.found.iter().take(clusters.measured);
+        let measures: BTreeSet<&String> = measured.flat_map(BTreeMap::keys).collect();
         let columns: Vec<Column> = measures.iter().map(|m| Column::new(clusters, m)).collect();
         let mut labels: Vec<bool> =
             (0..clusters.found.len()).map(|i| i < clusters.measured).collect();

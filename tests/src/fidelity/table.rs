@@ -128,7 +128,8 @@ pub fn markdown(rows: &[Row], judgement: &Judgement) -> String {
     text
 }
 
-fn number(value: f64) -> String {
+/// Formats a value with about three significant digits.
+pub fn number(value: f64) -> String {
     match value.abs() {
         v if v.is_nan() => "–".to_owned(),
         v if v >= 100.0 => format!("{value:.0}"),

@@ -4,19 +4,25 @@ use serde::{Deserialize, Serialize};
 
 /// The fault or change that an experiment applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 pub enum CellKind {
     /// Random nodes crash in sequence, each 4s to 6s after all nodes detected the previous crash.
     Crash,
-    /// A random node changes its metadata every 5s.
+    /// A random node changes its metadata every 5s. With Serf, it sends a user event.
     Update,
+    /// As `Update`, and random nodes are unreachable for less than 4s around each update.
+    Outage,
+    /// Random nodes send updates at the same time.
+    Burst,
     /// A random node is killed and restarted.
     Restart,
+    /// The last nodes are killed at a random time within two minutes, and restart together.
+    MassRestart,
     /// UDP packets are dropped, with no other faults.
     Loss,
     /// A fixed set of nodes pauses repeatedly.
     Freeze,
-    /// Some nodes are partitioned for a while, starting at a random time within a minute.
+    /// Some nodes are partitioned for a while, starting at a random time within two minutes.
     Partition,
 }
 
@@ -28,10 +34,24 @@ pub struct Cell {
     pub kind: CellKind,
     /// Number of nodes.
     pub nodes: u32,
+    /// Whether the nodes run Serf.
+    pub serf: bool,
+    /// Size of each node's metadata, or of its encoded Serf tags, which must be at least 42.
+    pub meta_bytes: u32,
+    /// Time between node starts, in milliseconds. All nodes join through the first.
+    pub join_every_ms: u32,
+    /// Time from the last start until the measurement, in seconds.
+    pub settle_s: f64,
     /// Probability that a UDP packet is dropped.
     pub loss: f64,
     /// One-way delay in microseconds.
     pub latency_us: u32,
+    /// `GossipInterval`, in milliseconds.
+    pub gossip_interval_ms: u32,
+    /// `GossipNodes`.
+    pub gossip_nodes: u32,
+    /// `ProbeInterval`, in milliseconds.
+    pub probe_interval_ms: u32,
     /// `SuspicionMult`.
     pub suspicion_mult: u32,
     /// `SuspicionMaxTimeoutMult`.
@@ -42,7 +62,7 @@ pub struct Cell {
     pub disable_tcp_pings: bool,
     /// `RetransmitMult`.
     pub retransmit_mult: u32,
-    /// Number of nodes that are paused or partitioned.
+    /// Number of nodes that are paused, partitioned, restarted together or sending a burst.
     pub picked: u32,
     /// Duration of the pause, partition or restart downtime, in seconds.
     pub for_s: f64,
@@ -61,8 +81,15 @@ impl Default for Cell {
         Self {
             kind: CellKind::Crash,
             nodes: 64,
+            serf: false,
+            meta_bytes: 8,
+            join_every_ms: 50,
+            settle_s: 5.0,
             loss: 0.0,
             latency_us: 1150,
+            gossip_interval_ms: 200,
+            gossip_nodes: 3,
+            probe_interval_ms: 1000,
             suspicion_mult: 4,
             suspicion_max_timeout_mult: 6,
             awareness_max_multiplier: 8,
@@ -78,8 +105,8 @@ impl Default for Cell {
     }
 }
 
-/// Returns all named experiments. All but the last run in two cluster sizes.
-pub fn all() -> Vec<(String, Cell)> {
+/// Returns the experiments with up to 64 nodes. All but the last run in two cluster sizes.
+pub fn small() -> Vec<(String, Cell)> {
     let lan = Cell::default();
     let plain = Cell { suspicion_max_timeout_mult: 1, awareness_max_multiplier: 1, ..lan.clone() };
     let crash = Cell { times: 5, ..lan.clone() };
@@ -126,4 +153,54 @@ pub fn all() -> Vec<(String, Cell)> {
     };
     let narrow = ("25% paused for 8s, Lifeguard, one CPU, 64 nodes".to_owned(), narrow);
     experiments.iter().flat_map(sized).chain([narrow]).collect()
+}
+
+/// Returns the experiments with 200 to 1,000 nodes, whose real results are recorded.
+pub fn large() -> Vec<(String, Cell)> {
+    let experiments = |nodes| {
+        let lan = Cell {
+            nodes,
+            join_every_ms: 300,
+            settle_s: 60.0,
+            loss: 0.01,
+            latency_us: 500,
+            ..Cell::default()
+        };
+        let new = |kind, times, picked, for_s, after_s| Cell {
+            kind,
+            times,
+            picked,
+            for_s,
+            after_s,
+            ..lan.clone()
+        };
+        [
+            ("crash", new(CellKind::Crash, 5, 0, 0.0, 0.0)),
+            ("update", new(CellKind::Update, 10, 0, 0.0, 0.0)),
+            ("partition", new(CellKind::Partition, 1, nodes / 3, 25.0, 600.0)),
+            ("burst", new(CellKind::Burst, 1, 50, 0.0, 10.0)),
+            ("brief outages", new(CellKind::Outage, 10, 2, 2.0, 0.0)),
+            ("mass restart", new(CellKind::MassRestart, 1, nodes / 3, 20.0, 600.0)),
+        ]
+    };
+    // `wavetank tune --preset memberlist-lan --nodes 200 --loss 1%` recommends the tuned settings,
+    // and rejects the fast ones. Serf's tags are as large as a Consul agent's.
+    let default: fn(Cell) -> Cell = |cell| cell;
+    let tuned = |cell| Cell { probe_interval_ms: 1500, suspicion_mult: 3, ..cell };
+    let fast = |cell| Cell { gossip_interval_ms: 80, gossip_nodes: 6, retransmit_mult: 5, ..cell };
+    let serf = |cell| Cell { serf: true, meta_bytes: 118, ..cell };
+    [
+        (200, "", default, 0..6),
+        (200, ", tuned", tuned, 0..6),
+        (200, ", fast", fast, 3..5),
+        (200, ", Serf", serf, 1..3),
+        (500, "", default, 0..3),
+        (1000, "", default, 0..3),
+    ]
+    .into_iter()
+    .flat_map(|(nodes, variant, change, range)| {
+        let chosen = experiments(nodes)[range].to_vec().into_iter();
+        chosen.map(move |(name, cell)| (format!("{name}{variant}, {nodes} nodes"), change(cell)))
+    })
+    .collect()
 }

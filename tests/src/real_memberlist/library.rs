@@ -6,10 +6,10 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::cell::Cell;
+use super::{cell::Cell, record::Event, statistics::statistics};
 use crate::fidelity::permutation_test::Measurements;
 
-/// The install directory of Debian's `golang-github-hashicorp-memberlist-dev` package.
+/// The install directory of Debian's `golang-github-hashicorp-serf-dev`, which includes memberlist.
 const DEBIAN: &str = "/usr/share/gocode";
 
 /// An error message that includes the remedy.
@@ -19,8 +19,6 @@ type Problem = String;
 #[derive(Debug)]
 pub struct Library {
     program: PathBuf,
-    /// The directory of the memberlist release that the harness was built with.
-    pub release: String,
 }
 
 impl Library {
@@ -34,7 +32,7 @@ impl Library {
         let library = sources.join("src/github.com/hashicorp/memberlist");
         if !library.join("memberlist.go").exists() {
             return Err(format!(
-                "memberlist not found in {}\n  install Debian's golang-github-hashicorp-memberlist-dev, or set MEMBERLIST to a \
+                "memberlist not found in {}\n  install Debian's golang-github-hashicorp-serf-dev, or set MEMBERLIST to a \
                  directory that contains src/github.com/hashicorp/memberlist and its dependencies",
                 library.display()
             ));
@@ -59,33 +57,32 @@ impl Library {
         if !built.status.success() {
             return Err(format!("go test -c:\n{}", String::from_utf8_lossy(&built.stderr)));
         }
-        Ok(Self { program, release: library.display().to_string() })
+        Ok(Self { program })
     }
 
-    /// Runs the experiment repeatedly for `seconds` of wall time.
+    /// Runs one cluster and returns its statistics.
     ///
     /// # Errors
     /// Returns the harness's output if it fails.
-    pub fn run(&self, cell: &Cell, seed: u64, seconds: f64) -> Result<Vec<Measurements>, Problem> {
+    pub fn run(&self, cell: &Cell, seed: u64) -> Result<Measurements, Problem> {
         let settings = serde_json::to_string(cell).map_err(|e| e.to_string())?;
         let done = Command::new(&self.program)
-            .args(["-test.run", "TestClusters", "-test.timeout", "0", "-settings", &settings])
-            .args(["-seconds", &seconds.to_string(), "-seed", &seed.to_string()])
+            .args(["-test.run", "TestCluster", "-test.timeout", "0", "-settings", &settings])
+            .args(["-seed", &seed.to_string()])
             // One thread, so that Go's run queue decides the order that the library leaves to the
             // scheduler.
-            .envs([("GOMAXPROCS", "1"), ("GOGC", "800")])
+            .envs([("GOMAXPROCS", "1"), ("GOGC", "800"), ("GOMEMLIMIT", "9GiB")])
             // Without a `go.mod`, Go can default to its old timers, which `synctest` rejects.
             .env("GODEBUG", "asynctimerchan=0")
             .stderr(Stdio::inherit())
             .output()
             .map_err(|e| e.to_string())?;
         let text = String::from_utf8_lossy(&done.stdout);
-        let lines = text.lines().filter(|l| l.starts_with('{'));
-        let found: Vec<Measurements> = lines.filter_map(|l| serde_json::from_str(l).ok()).collect();
-        if found.is_empty() || !done.status.success() {
-            return Err(format!("the Go harness failed:\n{text}"));
+        if !done.status.success() {
+            let errors: Vec<&str> = text.lines().filter(|l| Event::parse(l).is_none()).collect();
+            return Err(format!("the Go harness failed:\n{}", errors.join("\n")));
         }
-        Ok(found)
+        Ok(statistics(cell, &text.lines().filter_map(Event::parse).collect::<Vec<_>>()))
     }
 }
 

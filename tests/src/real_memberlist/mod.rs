@@ -1,6 +1,9 @@
-//! Runs the same experiments on unmodified memberlist and on the simulator, and compares all
-//! results in one statistical test.
+//! Runs the same experiments on unmodified memberlist and Serf and on the simulator, and compares
+//! all results in one statistical test.
 
 pub mod cell;
+pub mod comparison;
 pub mod library;
+pub mod record;
 pub mod simulated;
+pub mod statistics;

@@ -1,196 +1,243 @@
-//! Simulates the memberlist experiments and computes the same statistics as the Go harness.
+//! Simulates the memberlist experiments and records the same events as the Go harness.
 
-use std::fmt::Write as _;
-
-use wavetank_protocol::{Time, time::SECOND};
-use wavetank_sim_core::{Slot, outcome::Outcome, plan::Plan};
-
-use super::cell::{Cell, CellKind};
-use crate::fidelity::{
-    counts::{MembershipEvent, Run, plan, run},
-    permutation_test::Measurements,
-    trials::curve_quantile_time,
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+    rc::Rc,
 };
 
-/// Start of the measurement, in seconds. By then, all nodes have joined and their gossip has
-/// finished.
-const BEGIN: u32 = 8;
+use wavetank_protocol::{
+    Time,
+    member::Status,
+    message::MessageKind,
+    serf,
+    swim::{self, DialPurpose, ProbeEnd},
+    time::SECOND,
+};
+use wavetank_sim_core::{
+    cluster::Simulation,
+    plan::Plan,
+    watch::{self, EventContext, SerfStep, Watch},
+};
+
+use super::{
+    cell::{Cell, CellKind},
+    record::{Event, Kind},
+    statistics::{recovery, statistics},
+};
+use crate::fidelity::{counts::plan, permutation_test::Measurements};
 
 /// A simulated experiment.
 #[derive(Debug)]
 pub struct Simulated {
     cell: Cell,
     plan: Plan,
-    /// Time at which counting starts, in seconds.
-    begin: u32,
+    /// Start of the measurement.
+    begin: Time,
 }
 
 impl Simulated {
     /// Builds the scenario for an experiment.
     pub fn new(cell: &Cell) -> Self {
+        let settled = f64::from(cell.nodes * cell.join_every_ms) / 1000.0 + cell.settle_s;
         // The measurement starts 5s after the packet loss, unless loss is the only fault.
         let lossy = cell.loss > 0.0 && cell.kind != CellKind::Loss;
-        let begin = BEGIN + if lossy { 5 } else { 0 };
-        Self { cell: cell.clone(), plan: plan(&scenario(cell, begin)), begin }
+        let begin = settled + if lossy { 5.0 } else { 0.0 };
+        let plan = plan(&scenario(cell, settled, begin));
+        Self { cell: cell.clone(), plan, begin: Time((begin * 1e9).round() as u64) }
     }
 
     /// Simulates one cluster and returns its statistics.
     pub fn run(&self, seed: u64) -> Measurements {
-        let run = run(&self.plan, seed, Time(u64::from(self.begin) * SECOND));
-        match self.cell.kind {
-            CellKind::Crash => self.trials(&run.outcome, "detection", f64::MAX),
-            CellKind::Update => self.trials(&run.outcome, "dissemination", 3000.0),
-            CellKind::Restart | CellKind::Loss | CellKind::Freeze => self.counts(&run),
-            CellKind::Partition => {
-                let heal = run.outcome.samples.iter().find(|s| s.metric.name == "heal");
-                let heal = heal.and_then(|s| s.value).map(|ns| ns as f64 / 1e9);
-                let split = ("split".to_owned(), f64::from(u8::from(heal.is_none())));
-                heal.map(|s| ("heal_s".to_owned(), s)).into_iter().chain([split]).collect()
-            }
-        }
-    }
-
-    /// Returns each statistic's mean over the trials that reached it within `patience`
-    /// milliseconds.
-    fn trials(&self, outcome: &Outcome, curve: &str, patience: f64) -> Measurements {
-        let mut sums = [
-            ("first", 0.0, 0.0),
-            ("half", 0.0, 0.0),
-            ("all", 0.0, 0.0),
-            ("all_less_first", 0.0, 0.0),
-        ];
-        for trial in 0..self.cell.times {
-            let event = format!("t{trial}");
-            let reached = |share| {
-                curve_quantile_time(outcome, curve, &event, share).filter(|ms| *ms <= patience)
-            };
-            let [first, half, all] = [0.0, 0.5, 1.0].map(reached);
-            let spread = first.and_then(|first| Some(all? - first));
-            for ((_, sum, n), value) in sums.iter_mut().zip([first, half, all, spread]) {
-                if let Some(value) = value {
-                    *sum += value;
-                    *n += 1.0;
-                }
-            }
-        }
-        let missing = ("not_reached".to_owned(), 1.0 - sums[2].2 / f64::from(self.cell.times));
-        let means =
-            sums.iter().filter(|s| s.2 > 0.0).map(|(name, sum, n)| ((*name).to_owned(), sum / n));
-        means.chain([missing]).collect()
-    }
-
-    fn counts(&self, run: &Run) -> Measurements {
-        let deaths = &run.events.deaths;
-        let was_frozen = |slot: Slot| run.events.paused.contains(&slot);
-        let count = |frozen_observer: Option<bool>, frozen_subject: bool| {
-            let counts = |d: &&MembershipEvent| {
-                frozen_observer.is_none_or(|frozen| was_frozen(d.observer) == frozen)
-                    && was_frozen(d.subject) == frozen_subject
-            };
-            deaths.iter().filter(counts).count() as f64
+        let recorder = Rc::new(RefCell::new(Recorder::default()));
+        let mut watch = Rc::clone(&recorder);
+        let mut simulation = Simulation::watched(&self.plan, seed, &mut watch);
+        let mark = |kind, simulation: &Simulation<'_>| {
+            let sent = simulation.lan().counts().packets_sent as usize;
+            recorder.borrow_mut().push(simulation.now(), kind, sent, 0);
         };
-        let mut found: Measurements = [
-            ("suspicions", run.count("probes.failed")),
-            ("refutations", run.count("refutations")),
-            ("deaths", deaths.len() as f64),
-        ]
-        .map(|(name, value)| (name.to_owned(), value))
-        .into();
-        if self.cell.kind == CellKind::Freeze {
-            // The statistic names call paused nodes "ill", as in the Go harness.
-            let dead = |slot: &&Slot| deaths.iter().any(|d| d.subject == **slot);
-            found.insert(
-                "ill_dead".to_owned(),
-                run.events.paused.iter().filter(dead).count() as f64,
-            );
-            found.insert("deaths_of_ill".to_owned(), count(Some(false), true));
-            found.insert("deaths_of_healthy".to_owned(), count(Some(false), false));
-            found.insert("deaths_of_healthy_at_all".to_owned(), count(None, false));
+        // Timeline events at exactly `begin` belong to the measurement.
+        let mut until = self.begin.0 - 1;
+        simulation.advance(Time(until));
+        mark(Kind::Began, &simulation);
+        let recovered = || {
+            matches!(self.cell.kind, CellKind::Partition | CellKind::MassRestart)
+                && recovery(&self.cell, &recorder.borrow().events).contains(&("split", 0.0))
+        };
+        while until < self.plan.duration && !recovered() {
+            until = self.plan.duration.min(until + 20 * SECOND);
+            simulation.advance(Time(until));
         }
-        found
+        mark(Kind::Ended, &simulation);
+        statistics(&self.cell, &recorder.borrow().events)
     }
 }
 
-fn scenario(cell: &Cell, begin: u32) -> String {
-    let Cell { nodes, picked, times, for_s, awake_s, after_s, .. } = *cell;
-    let seconds = |s: f64| format!("{}ms", (s * 1000.0).round());
-    let mut timeline = String::new();
-    if cell.loss > 0.0 {
-        let _ = writeln!(timeline, "  - {{at: {BEGIN}s, loss: {}%}}", cell.loss * 100.0);
+/// Records the events of a simulation.
+#[derive(Debug, Default)]
+pub struct Recorder {
+    /// The events so far, in time order.
+    pub events: Vec<Event>,
+    /// The sender of each user event, which is the first node to receive it.
+    senders: BTreeMap<u32, usize>,
+    /// The node and token of each push/pull sync that has not connected.
+    syncs: BTreeSet<(usize, u32)>,
+}
+
+impl Recorder {
+    fn push(&mut self, now: Time, kind: Kind, observer: usize, subject: usize) {
+        self.events.push(Event { at: now.0 as f64 / 1e9, kind, observer, subject });
     }
-    let begin_s = f64::from(begin);
-    let lasts = match cell.kind {
-        CellKind::Crash => {
-            for i in 0..times {
-                let when = match i.checked_sub(1) {
-                    None => format!("at: {{from: {}s, to: {}s}}", begin + 4, begin + 6),
-                    Some(last) => format!(
-                        "after: {{event: t{last}, known: all, delay: {{from: 4s, to: 6s}}}}"
-                    ),
-                };
-                let _ =
-                    writeln!(timeline, "  - {{id: t{i}, {when}, crash: {{nodes: {{pick: 1}}}}}}");
-            }
-            // Nearly every crash is detected by all nodes within 40s.
-            46.0 * f64::from(times)
-        }
-        CellKind::Update => {
-            for i in 0..times {
-                let from = begin + 5 * i + 1;
-                let _ = writeln!(
-                    timeline,
-                    "  - {{id: t{i}, at: {{from: {from}s, to: {}s}}, update: {{nodes: {{pick: 1}}, meta_bytes: 8}}}}",
-                    from + 1
-                );
-            }
-            5.0 * f64::from(times) + 5.0
-        }
-        CellKind::Restart => {
-            let via = "incarnation: lost, via: [node-000, node-001]";
-            for i in 0..times {
-                let when = match i.checked_sub(1) {
-                    None => format!("at: {{from: {}s, to: {}s}}", begin + 4, begin + 6),
-                    Some(last) => {
-                        let [from, to] = [4.0, 6.0].map(|s| seconds(s + for_s + after_s));
-                        format!(
-                            "after: {{event: t{last}, known: none, delay: {{from: {from}, to: {to}}}}}"
-                        )
+}
+
+impl Watch for Recorder {
+    fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
+        let node = context.slot.0 as usize;
+        let (kind, subject) = match event {
+            watch::Event::Swim(&swim::Event::StateChanged { member, old, new, .. }) => {
+                let old = old.map(|old| context.interner.state(old));
+                let old = old.filter(|old| !old.status.is_dead_or_left());
+                let new = context.interner.state(new);
+                let kind = match (old, new.status) {
+                    (None, Status::Alive) => Kind::Joined,
+                    (Some(_), Status::Dead | Status::Left) => Kind::Dead,
+                    (Some(old), Status::Alive) if old.attributes != new.attributes => {
+                        Kind::Received
                     }
+                    _ => return,
                 };
-                let restart = format!("nodes: {{pick: 1}}, delay: {}, {via}", seconds(for_s));
-                let _ = writeln!(timeline, "  - {{id: t{i}, {when}, restart: {{{restart}}}}}");
+                // Members of these clusters are numbered like their slots.
+                (kind, member.0 as usize)
             }
-            (5.0 + for_s + after_s) * f64::from(times)
-        }
-        CellKind::Loss => after_s,
-        CellKind::Freeze => {
-            let _ = writeln!(
-                timeline,
-                "  - {{at: {begin}s, for: {}, every: {}, times: {times}, pause: {{nodes: {{pick: {picked}}}}}}}",
-                seconds(for_s),
-                seconds(for_s + awake_s)
-            );
-            (for_s + awake_s) * f64::from(times) + after_s
-        }
-        CellKind::Partition => {
-            let _ = writeln!(
-                timeline,
-                "  - {{at: {{from: 38s, to: 98s}}, for: {}, partition: {{nodes: {{pick: {picked}}}}}}}",
-                seconds(for_s)
-            );
-            98.0 - begin_s + for_s + after_s
+            watch::Event::Swim(swim::Event::Probed { end: ProbeEnd::Failed, .. }) => {
+                (Kind::Suspected, node)
+            }
+            watch::Event::Swim(swim::Event::Refuted { message, .. })
+                if message.kind() != MessageKind::Alive =>
+            {
+                (Kind::Refuted, node)
+            }
+            watch::Event::Swim(&swim::Event::Dialled { token, purpose, .. }) => {
+                if !matches!(purpose, DialPurpose::Ping(_)) {
+                    self.syncs.insert((node, token));
+                }
+                return;
+            }
+            watch::Event::Swim(&swim::Event::Connected { token })
+                if self.syncs.remove(&(node, token)) =>
+            {
+                (Kind::Synced, node)
+            }
+            watch::Event::Serf(SerfStep::Event(serf::Event::User { body, .. })) => {
+                (Kind::Received, *self.senders.entry(body.0).or_insert(node))
+            }
+            watch::Event::Process { started: true, .. } => (Kind::Started, node),
+            watch::Event::ScriptEnded { .. } => (Kind::Healed, node),
+            watch::Event::Script { action, slots, .. } => {
+                let kind = match action {
+                    "crash" | "restart" => Kind::Crashed,
+                    "update" | "user-event" => Kind::Updated,
+                    "pause" | "partition" => Kind::Picked,
+                    _ => return,
+                };
+                for slot in slots {
+                    self.push(context.now, kind, slot.0 as usize, slot.0 as usize);
+                }
+                return;
+            }
+            _ => return,
+        };
+        self.push(context.now, kind, node, subject);
+    }
+}
+
+fn duration(seconds: f64) -> String {
+    format!("{}ms", (seconds * 1000.0).round())
+}
+
+fn between(from: f64, to: f64) -> String {
+    format!("{{from: {}, to: {}}}", duration(from), duration(to))
+}
+
+/// Returns the events of the script in `tests/memberlist/experiments.go`, and its length in seconds.
+fn timeline(cell: &Cell, begin: f64) -> (Vec<String>, f64) {
+    let Cell { nodes, picked, times, for_s, awake_s, after_s, .. } = *cell;
+    let (lasts, n) = (duration(for_s), f64::from(times));
+    let update = |start: f64, senders: u32| {
+        let (at, nodes) = (between(start + 1.0, start + 2.0), format!("{{pick: {senders}}}"));
+        if cell.serf {
+            let event = "name: deploy, payload_bytes: 8, coalesce: false";
+            format!("at: {at}, user-event: {{nodes: {nodes}, {event}}}")
+        } else {
+            format!("at: {at}, update: {{nodes: {nodes}}}")
         }
     };
-    format!(
-        "version: 1\nname: judged\nduration: {}\ncluster:\n  preset: memberlist-lan\n  compat: \"0.2\"\n  \
-         names: \"node-{}{{index}}\"\n  nodes: {nodes}\n  meta_bytes: 8\n  start: joining\n  \
-         join: {{via: [node-000], every: {}ms}}\n  config: {{enable_compression: false, suspicion_mult: {}, \
-         suspicion_max_timeout_mult: {}, awareness_max_multiplier: {}, retransmit_mult: {}, \
-         disable_tcp_pings: {}, processors: {}}}\nnetwork:\n  latency: {}us\n  streams: {{loss: 0%}}\n\
-         timeline:\n{timeline}",
-        seconds(begin_s + lasts),
-        "0".repeat(3 - (nodes - 1).to_string().len()),
-        3000 / nodes,
+    let partition =
+        |at| format!("at: {at}, for: {lasts}, partition: {{nodes: {{pick: {picked}}}}}");
+    let restart = |nodes: &str| {
+        format!("restart: {{nodes: {nodes}, delay: {lasts}, via: [node-000, node-001]}}")
+    };
+    // Each action follows the previous one by `wait` and another 4s to 6s.
+    let sequence = |action: &str, known: &str, wait: f64| {
+        let delay = between(wait + 4.0, wait + 6.0);
+        let event = |i: u32| match i.checked_sub(1) {
+            None => format!("id: t0, at: {}, {action}", between(begin + 4.0, begin + 6.0)),
+            Some(last) => format!(
+                "id: t{i}, after: {{event: t{last}, known: {known}, delay: {delay}}}, {action}"
+            ),
+        };
+        (0..times).map(event).collect()
+    };
+    let starts = (0..times).map(|i| begin + 5.0 * f64::from(i));
+    let any_time = between(begin, begin + 120.0);
+    match cell.kind {
+        CellKind::Crash => (sequence("crash: {nodes: {pick: 1}}", "all", 0.0), 306.0 * n),
+        CellKind::Update => (starts.map(|start| update(start, 1)).collect(), 5.0 * n),
+        CellKind::Outage => {
+            let trial = |start: f64| [partition(duration(start + 1.0)), update(start, 1)];
+            (starts.flat_map(trial).collect(), 5.0 * n)
+        }
+        CellKind::Burst => (vec![update(begin, picked)], 1.5 + after_s),
+        CellKind::Restart => {
+            (sequence(&restart("{pick: 1}"), "none", for_s + after_s), (5.0 + for_s + after_s) * n)
+        }
+        CellKind::MassRestart => {
+            let last: Vec<_> = (nodes - picked..nodes).map(|i| format!("node-{i:03}")).collect();
+            let restart = restart(&format!("[{}]", last.join(", ")));
+            (vec![format!("at: {any_time}, {restart}")], 120.0 + for_s + after_s)
+        }
+        CellKind::Loss => (Vec::new(), after_s),
+        CellKind::Freeze => {
+            let (at, every) = (duration(begin), duration(for_s + awake_s));
+            let pause = format!("pause: {{nodes: {{pick: {picked}}}}}");
+            let event = format!("at: {at}, for: {lasts}, every: {every}, times: {times}, {pause}");
+            (vec![event], (for_s + awake_s) * n + after_s)
+        }
+        CellKind::Partition => (vec![partition(any_time)], 120.0 + for_s + after_s),
+    }
+}
+
+/// Returns the scenario of an experiment. Packet loss starts at `settled`, and the script at `begin`.
+fn scenario(cell: &Cell, settled: f64, begin: f64) -> String {
+    let (events, lasts) = timeline(cell, begin);
+    let mut text = format!(
+        "version: 1\nname: judged\nduration: {}\ncluster:\n  preset: {}-lan\n  compat: \"0.2\"\n  \
+         names: \"node-{}{{index}}\"\n  nodes: {}\n  meta_bytes: {}\n  address_bytes: 16\n  \
+         start: joining\n  join: {{via: [node-000], every: {}ms}}\n  \
+         config: {{enable_compression: false, gossip_interval: {}ms, gossip_nodes: {}, \
+         probe_interval: {}ms, suspicion_mult: {}, suspicion_max_timeout_mult: {}, \
+         awareness_max_multiplier: {}, retransmit_mult: {}, disable_tcp_pings: {}, processors: {}}}\n\
+         network:\n  latency: {}us\n  streams: {{loss: 0%}}\ntimeline:\n",
+        duration(begin + lasts),
+        if cell.serf { "serf" } else { "memberlist" },
+        "0".repeat(3usize.saturating_sub((cell.nodes - 1).to_string().len())),
+        cell.nodes,
+        cell.meta_bytes,
+        cell.join_every_ms,
+        cell.gossip_interval_ms,
+        cell.gossip_nodes,
+        cell.probe_interval_ms,
         cell.suspicion_mult,
         cell.suspicion_max_timeout_mult,
         cell.awareness_max_multiplier,
@@ -198,16 +245,17 @@ fn scenario(cell: &Cell, begin: u32) -> String {
         cell.disable_tcp_pings,
         cell.processors,
         cell.latency_us,
-    )
+    );
+    let loss = format!("at: {}, loss: {}%", duration(settled), cell.loss * 100.0);
+    for event in (cell.loss > 0.0).then_some(loss).into_iter().chain(events) {
+        let _ = writeln!(text, "  - {{{event}}}");
+    }
+    text
 }
 
 #[cfg(test)]
 mod tests {
-    use wavetank_protocol::swim::Event;
-    use wavetank_sim_core::{
-        cluster::Simulation,
-        watch::{self, Detail, EventContext, Watch},
-    };
+    use wavetank_sim_core::{Slot, watch::Detail};
 
     use super::*;
 
@@ -227,7 +275,7 @@ mod tests {
         fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
             match event {
                 watch::Event::Swim(event) => {
-                    if matches!(event, Event::Refuted { .. }) {
+                    if matches!(event, swim::Event::Refuted { .. }) {
                         self.last = Some((context.now, context.slot));
                         self.count += 1;
                     }
@@ -250,11 +298,11 @@ mod tests {
                 processors,
                 ..Cell::default()
             };
-            let plan = Simulated::new(&cell).plan;
+            let Simulated { plan, begin, .. } = Simulated::new(&cell);
             let mut refutations = Refutations::default();
             let mut simulation = Simulation::watched(&plan, 1, &mut refutations);
             // Stop before any reply to the resumed nodes arrives.
-            simulation.advance(Time(u64::from(BEGIN + 8) * SECOND + 1));
+            simulation.advance(Time(begin.0 + 8 * SECOND + 1));
             simulation.finish();
             assert!(refutations.count > 0);
             refutations.packets_after

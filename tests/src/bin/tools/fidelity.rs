@@ -4,9 +4,10 @@ use std::process::ExitCode;
 
 use wavetank_tests::{
     fidelity::{
-        agents, cases, counts,
+        agents, cases, counts, rapid,
         table::{self, Row},
     },
+    real_memberlist::{cell, comparison},
     real_serf::compare,
 };
 
@@ -45,10 +46,29 @@ pub fn main() -> ExitCode {
         eprintln!("serf-steps-n16 ...");
         rows.extend(compare::recorded_medians(replicate_count));
     }
-    let judgement = table::judge(&rows);
-    print!("{}\n{judgement}", table::markdown(&rows, &judgement));
-    if !table::holds(&rows, &judgement) {
-        return ExitCode::from(1);
+    let mut large = cell::large();
+    large.retain(|(name, _)| wanted(name));
+    if rows.is_empty() && large.is_empty() && !wanted("rapid") {
+        eprintln!("error: no case matches `--only`; docs/accuracy.md lists their names");
+        return ExitCode::from(2);
     }
-    ExitCode::SUCCESS
+    let mut holds = true;
+    if !rows.is_empty() {
+        let judgement = table::judge(&rows);
+        println!("{}\n{judgement}", table::markdown(&rows, &judgement));
+        holds &= table::holds(&rows, &judgement);
+    }
+    if !large.is_empty() {
+        let simulate = |(name, cell): &(String, _)| {
+            comparison::simulate(name, cell, comparison::recorded(name))
+        };
+        let clusters: Vec<_> = large.iter().map(simulate).collect();
+        let (table, large_hold) = comparison::report(&large, &clusters);
+        print!("{table}");
+        holds &= large_hold;
+    }
+    if wanted("rapid") {
+        print!("\n{}", rapid::markdown());
+    }
+    ExitCode::from(u8::from(!holds))
 }

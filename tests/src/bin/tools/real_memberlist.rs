@@ -1,32 +1,34 @@
 //! `make real-memberlist`: compares HashiCorp's memberlist, run in virtual time, with its
 //! simulation.
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{path::PathBuf, process::ExitCode, time::Instant};
 
 use rayon::prelude::*;
 use wavetank_tests::{
-    fidelity::permutation_test::{self, Clusters, Measurements},
+    fidelity::permutation_test::Measurements,
     real_memberlist::{
         cell::{self, Cell},
+        comparison::{self, Recorded},
         library::Library,
-        simulated::Simulated,
     },
 };
 
-const USAGE: &str = "usage: tools real-memberlist [--seconds S] [--only SUBSTRING] [--cell JSON] [--seed N]
+const USAGE: &str = "usage: tools real-memberlist [--seconds S] [--only SUBSTRING] [--cell JSON] [--seed N] [--record NAME]
   --seconds  wall time per experiment (default: 8, about 5 minutes in total)
   --cell     run a custom experiment, such as '{\"kind\":\"crash\",\"nodes\":100,\"times\":5}'
+  --record   run one cluster of a large experiment, such as 'crash, 200 nodes', and print a line for
+             tests/data/real-large-clusters.jsonl
 environment: GO (path to go), MEMBERLIST (directory that contains src/github.com/hashicorp/memberlist)";
 
 struct Options {
     seconds: f64,
-    only: String,
-    cell: Option<Cell>,
+    cells: Vec<(String, Cell)>,
     seed: u64,
+    record: bool,
 }
 
 fn options() -> Result<Options, String> {
-    let mut options = Options { seconds: 8.0, only: String::new(), cell: None, seed: 1 };
+    let mut options = Options { seconds: 8.0, cells: cell::small(), seed: 1, record: false };
     let mut args = crate::args();
     while let Some(option) = args.next() {
         let value = args.next().ok_or_else(|| format!("`{option}` requires a value\n{USAGE}"))?;
@@ -35,18 +37,22 @@ fn options() -> Result<Options, String> {
             "--seconds" => options.seconds = value.parse().map_err(|e| wrong(format!("{e}")))?,
             "--seed" => options.seed = value.parse().map_err(|e| wrong(format!("{e}")))?,
             "--cell" => {
-                options.cell =
-                    Some(serde_json::from_str(&value).map_err(|e| wrong(e.to_string()))?);
+                let cell = serde_json::from_str(&value).map_err(|e| wrong(e.to_string()))?;
+                options.cells = vec![("custom".to_owned(), cell)];
             }
-            "--only" => options.only = value,
+            "--only" => options.cells.retain(|(name, _)| name.contains(&value)),
+            "--record" => {
+                options.cells = cell::large().into_iter().filter(|c| c.0 == value).collect();
+                options.record = true;
+            }
             _ => return Err(USAGE.to_owned()),
+        }
+        if options.cells.is_empty() {
+            return Err(wrong("no experiment in tests/src/real_memberlist/cell.rs matches".into()));
         }
     }
     Ok(options)
 }
-
-/// Number of simulated clusters per real cluster. Simulation is cheaper.
-const SIMULATED_PER_REAL: usize = 5;
 
 pub fn main() -> ExitCode {
     match compare() {
@@ -60,61 +66,31 @@ pub fn main() -> ExitCode {
 }
 
 fn compare() -> Result<bool, String> {
-    let options = options()?;
-    let cells: Vec<(String, Cell)> = match options.cell {
-        Some(cell) => vec![("custom".to_owned(), cell)],
-        None => cell::all().into_iter().filter(|(name, _)| name.contains(&options.only)).collect(),
-    };
+    let Options { seconds, cells, seed, record } = options()?;
     let folder = std::env::temp_dir().join(format!("wavetank-memberlist-{}", std::process::id()));
     let sources = std::env::var_os("MEMBERLIST").map(PathBuf::from);
     eprintln!("building memberlist ...");
-    let library = Library::build(sources.as_deref(), &folder);
-    let clusters = library.and_then(|library| {
-        let clusters = cells.par_iter().map(|(name, cell)| {
-            let mut found = library.run(cell, options.seed, options.seconds)?;
-            let measured = found.len();
-            let simulated = Simulated::new(cell);
-            found.extend(
-                (1..=(SIMULATED_PER_REAL * measured).max(100) as u64)
-                    .map(|seed| simulated.run(seed)),
-            );
-            eprintln!("{name}: {measured} real clusters, {} simulated", found.len() - measured);
-            Ok(Clusters { found, measured })
-        });
-        clusters.collect::<Result<Vec<_>, String>>()
+    let real = Library::build(sources.as_deref(), &folder).and_then(|library| {
+        let measure = |(_, cell): &(String, Cell)| {
+            let started = Instant::now();
+            let more =
+                |&next: &u64| next == seed || !record && started.elapsed().as_secs_f64() < seconds;
+            (seed..).take_while(more).map(|seed| library.run(cell, seed)).collect()
+        };
+        cells.par_iter().map(measure).collect::<Result<Vec<Vec<Measurements>>, String>>()
     });
     let _ = std::fs::remove_dir_all(&folder);
-    let clusters = clusters?;
-    let judgement = permutation_test::judge(&clusters);
-    println!("| experiment | metric | real | simulated | z |\n|---|---|---:|---:|---:|");
-    for (((name, _), clusters), differences) in
-        cells.iter().zip(&clusters).zip(&judgement.differences)
-    {
-        let (real, simulated) = clusters.found.split_at(clusters.measured);
-        for (measure, z) in differences {
-            let flag = if z.abs() > judgement.critical_value { " **FAIL**" } else { "" };
-            let [real, simulated] = [real, simulated].map(|found| mean(found, measure));
-            println!(
-                "| {name} | {} | {real} | {simulated} | {z:+.1}{flag} |",
-                measure.replace('_', " ")
-            );
-        }
+    let mut real = real?;
+    if record {
+        let (experiment, statistics) = (cells[0].0.clone(), real[0].remove(0));
+        let line = serde_json::to_string(&Recorded { experiment, seed, statistics });
+        println!("{}", line.map_err(|e| e.to_string())?);
+        return Ok(true);
     }
-    print!("\n{judgement}");
-    Ok(judgement.holds())
-}
-
-/// Formats a mean and its standard error.
-fn mean(found: &[Measurements], measure: &str) -> String {
-    let values: Vec<f64> = found.iter().filter_map(|f| f.get(measure).copied()).collect();
-    let (mean, deviation) = permutation_test::moments(values.iter().copied());
-    let error = deviation / (values.len() as f64).sqrt();
-    let digits = if mean.abs() >= 100.0 {
-        0
-    } else if mean.abs() >= 1.0 {
-        1
-    } else {
-        3
-    };
-    format!("{mean:.digits$} ± {error:.digits$}")
+    let simulate =
+        |((name, cell), real): (&(String, Cell), _)| comparison::simulate(name, cell, real);
+    let clusters: Vec<_> = cells.iter().zip(real).map(simulate).collect();
+    let (table, holds) = comparison::report(&cells, &clusters);
+    print!("{table}");
+    Ok(holds)
 }

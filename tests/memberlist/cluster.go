@@ -10,7 +10,7 @@ import (
 	"bytes"
 	"fmt"
 	"log"
-	"math/rand"
+	"math/rand/v2"
 	"net"
 	"runtime"
 	"slices"
@@ -154,17 +154,20 @@ func (n *node) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func newCluster(s Settings, seed int64) *Cluster {
-	rng := rand.New(rand.NewSource(seed))
+// newCluster uses PCG because the old math/rand gives similar numbers for consecutive seeds. With
+// it, the partitions of the first ten seeds all started in the same fifth of the push/pull interval.
+func newCluster(s Settings, seed uint64) *Cluster {
+	rng := rand.New(rand.NewPCG(seed, 1))
 	return &Cluster{Settings: s, rng: rng, startedAt: time.Now(), nodes: make([]*node, s.Nodes),
 		w: &network{latency: time.Duration(s.Latency) * time.Microsecond, processors: s.Processors,
-			rng: rand.New(rand.NewSource(-seed)), transports: map[string]*transport{}}}
+			rng: rand.New(rand.NewPCG(seed, 2)), transports: map[string]*transport{}}}
 }
 
 func milliseconds(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// start starts the process of node i with no state, and joins the other nodes in via.
-func (c *Cluster) start(i int, via ...int) {
+// start creates the process of node i with no state. After the delay, it connects the process to
+// the network and joins the other nodes in via.
+func (c *Cluster) start(i int, delay time.Duration, via ...int) {
 	// Addresses are 16 bytes long, as when memberlist binds to 0.0.0.0.
 	ip := net.IPv4(10, 0, byte(1+i/250), byte(1+i%250))
 	n := &node{c: c, i: i, meta: strings.Repeat("m", c.MetaBytes), p: c.w.newTransport(ip)}
@@ -177,7 +180,7 @@ func (c *Cluster) start(i int, via ...int) {
 	m.ProbeInterval = milliseconds(c.ProbeInterval)
 	m.SuspicionMult, m.SuspicionMaxTimeoutMult, m.AwarenessMaxMultiplier = c.SuspicionMult, c.SuspicionMax, c.AwarenessMax
 	m.DisableTcpPings, m.RetransmitMult = c.DisableTCPPings, c.RetransmitMult
-	c.record("started", i, i)
+	n.p.setDead(true)
 	var err error
 	if c.Serf {
 		events := make(chan serf.Event, 64)
@@ -196,6 +199,9 @@ func (c *Cluster) start(i int, via ...int) {
 	if err != nil {
 		panic(err)
 	}
+	time.Sleep(delay)
+	n.p.setDead(false)
+	c.record("started", i, i)
 	c.nodes[i] = n
 	var names []string
 	for _, other := range via {
@@ -219,7 +225,7 @@ func (c *Cluster) update(n *node) {
 		go n.s.UserEvent("deploy", []byte(nodeName(n.i)), false)
 		return
 	}
-	n.meta = fmt.Sprintf("%0*d", c.MetaBytes, c.rng.Intn(1e8))
+	n.meta = fmt.Sprintf("%0*d", c.MetaBytes, c.rng.IntN(1e8))
 	go n.m.UpdateNode(10 * time.Second)
 }
 

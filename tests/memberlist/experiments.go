@@ -22,10 +22,10 @@ func (c *Cluster) pick(n int) []int { return c.rng.Perm(c.Nodes)[:n] }
 func (c *Cluster) run() []Event {
 	// Each node starts at a random time within its turn, so that the tickers have random phases.
 	turn := milliseconds(c.JoinEvery)
-	c.start(0)
+	c.start(0, 0)
 	for i := 1; i < c.Nodes; i++ {
 		c.sleepUntil(time.Duration((float64(i) + c.rng.Float64()) * float64(turn)))
-		c.start(i, 0)
+		c.start(i, 0, 0)
 	}
 	c.sleepUntil(time.Duration(c.Nodes)*turn + seconds(c.Settle))
 	c.w.setLoss(c.Loss)
@@ -58,7 +58,7 @@ func (c *Cluster) updates() {
 	for range c.Times {
 		startedAt := time.Now()
 		c.sleepBetween(1, 2)
-		c.update(c.nodes[c.rng.Intn(c.Nodes)])
+		c.update(c.nodes[c.rng.IntN(c.Nodes)])
 		time.Sleep(5*time.Second - time.Since(startedAt))
 	}
 }
@@ -88,28 +88,30 @@ func (c *Cluster) burst() {
 	time.Sleep(seconds(c.After))
 }
 
-// restarts kills a random node and restarts it. It rejoins through the first two nodes.
+// restart kills nodes and returns when they have restarted. They rejoin through the first two nodes.
+// Real processes do not start in the same nanosecond, so each one's tickers start up to 3s early.
+func (c *Cluster) restart(nodes ...*node) {
+	for _, n := range nodes {
+		c.crash(n)
+		early := seconds(min(c.For, 3) * c.rng.Float64())
+		time.AfterFunc(seconds(c.For)-early, func() { c.start(n.i, early, 0, 1) })
+	}
+	time.Sleep(seconds(c.For))
+}
+
+// restarts restarts one random node at a time.
 func (c *Cluster) restarts() {
 	for range c.Times {
 		c.sleepBetween(4, 6)
-		n := c.nodes[c.rng.Intn(c.Nodes)]
-		c.crash(n)
-		time.Sleep(seconds(c.For))
-		c.start(n.i, 0, 1)
+		c.restart(c.nodes[c.rng.IntN(c.Nodes)])
 		time.Sleep(seconds(c.After))
 	}
 }
 
-// massRestart kills the last nodes and restarts them at once. They rejoin through the first two.
+// massRestart restarts the last nodes together.
 func (c *Cluster) massRestart() {
 	c.sleepBetween(0, 120)
-	for _, n := range c.nodes[c.Nodes-c.Picked:] {
-		c.crash(n)
-	}
-	time.Sleep(seconds(c.For))
-	for i := c.Nodes - c.Picked; i < c.Nodes; i++ {
-		c.start(i, 0, 1)
-	}
+	c.restart(c.nodes[c.Nodes-c.Picked:]...)
 	c.waitForMembers(c.Nodes, c.After)
 }
 

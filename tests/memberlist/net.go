@@ -8,7 +8,7 @@ package rig
 import (
 	"errors"
 	"io"
-	"math/rand"
+	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
@@ -212,7 +212,7 @@ func (p *transport) pause() {
 func (p *transport) resume() {
 	p.w.mu.Lock()
 	wakeUpCountdown := 0
-	for p.w.rng.Intn(meanWakeUpPackets) != 0 {
+	for p.w.rng.IntN(meanWakeUpPackets) != 0 {
 		wakeUpCountdown++
 	}
 	p.w.mu.Unlock()
@@ -257,6 +257,12 @@ func (p *transport) WriteTo(b []byte, to string) (time.Time, error) {
 	}
 	w.enqueue(arrival{to: other, data: &memberlist.Packet{Buf: b, From: p.name}})
 	return time.Now(), nil
+}
+
+func (p *transport) setDead(dead bool) {
+	p.mu.Lock()
+	p.dead = dead
+	p.mu.Unlock()
 }
 
 func (p *transport) isDead() bool {

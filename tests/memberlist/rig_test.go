@@ -12,7 +12,7 @@ import (
 
 var (
 	settings = flag.String("settings", "", "JSON of Settings")
-	seed     = flag.Int64("seed", 1, "seed of the cluster")
+	seed     = flag.Uint64("seed", 1, "seed of the cluster")
 )
 
 // TestCluster runs one cluster in a synctest bubble and prints its events. The seed determines

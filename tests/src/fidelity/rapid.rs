@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 
 use rayon::prelude::*;
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
+use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::Detail};
 
 use super::{
     counts::{gauge_mean, plan},
@@ -14,6 +14,8 @@ use super::{
 };
 use crate::real_memberlist::{record::Kind, simulated::Recorder};
 
+/// The head of the table.
+pub const HEADER: &str = "| experiment | statistic | paper | simulated |\n|---|---|---:|---:|\n";
 /// Runs per experiment, as in the paper's bootstrap experiment.
 const RUNS: u64 = 5;
 /// Start of each fault, in seconds.
@@ -37,7 +39,7 @@ impl Run {
             "version: 1\nname: rapid\nduration: {seconds}s\ntimeline: [{timeline}]\ncluster: \
              {{preset: memberlist-lan, compat: \"0.2\", nodes: {nodes}, start: {start}}}"
         ));
-        let (outcome, recorder) = Simulation::run_watched(&plan, seed, Recorder::default());
+        let (outcome, recorder) = Simulation::run_watched(&plan, seed, Recorder::new(Detail::Events));
         let mut events = recorder.events.iter().peekable();
         let mut sizes = vec![known; nodes];
         let report = |second| {
@@ -107,8 +109,8 @@ fn instability([first, smallest, late]: [&'static str; 3]) -> Vec<Statistic> {
     ]
 }
 
-/// Runs all experiments and returns a Markdown table.
-pub fn markdown() -> String {
+/// Runs the wanted experiments, and returns the rows of a Markdown table under [`HEADER`].
+pub fn rows(wanted: impl Fn(&str) -> bool) -> String {
     let ten = "{pick: 10}";
     let lossy = ["129", "992", "994 to 997"];
     let experiments = [
@@ -138,10 +140,12 @@ pub fn markdown() -> String {
             instability(lossy),
         ),
     ];
-    let mut text =
-        String::from("| experiment | statistic | paper | simulated |\n|---|---|---:|---:|\n");
+    let mut text = String::new();
     for (name, nodes, seconds, fault, statistics) in experiments {
         let mut name = format!("{name}, {nodes} nodes");
+        if !wanted(&format!("rapid: {name}")) {
+            continue;
+        }
         eprintln!("rapid: {name} ...");
         let measure = |seed| {
             let run = Run::new(nodes, seconds, &fault, seed);

@@ -71,7 +71,7 @@ impl Library {
             .args(["-seed", &seed.to_string()])
             // One thread, so that Go's run queue decides the order that the library leaves to the
             // scheduler.
-            .envs([("GOMAXPROCS", "1"), ("GOGC", "800"), ("GOMEMLIMIT", "9GiB")])
+            .envs([("GOMAXPROCS", "1"), ("GOGC", "800"), ("GOMEMLIMIT", "6GiB")])
             // Without a `go.mod`, Go can default to its old timers, which `synctest` rejects.
             .env("GODEBUG", "asynctimerchan=0")
             .stderr(Stdio::inherit())

@@ -18,7 +18,7 @@ use wavetank_protocol::{
 use wavetank_sim_core::{
     cluster::Simulation,
     plan::Plan,
-    watch::{self, EventContext, SerfStep, Watch},
+    watch::{self, Detail, EventContext, SerfStep, Watch},
 };
 
 use super::{
@@ -50,7 +50,9 @@ impl Simulated {
 
     /// Simulates one cluster and returns its statistics.
     pub fn run(&self, seed: u64) -> Measurements {
-        let recorder = Rc::new(RefCell::new(Recorder::default()));
+        let timed = [CellKind::Crash, CellKind::Update, CellKind::Burst].contains(&self.cell.kind);
+        let detail = if timed { Detail::Events } else { Detail::Packets };
+        let recorder = Rc::new(RefCell::new(Recorder::new(detail)));
         let mut watch = Rc::clone(&recorder);
         let mut simulation = Simulation::watched(&self.plan, seed, &mut watch);
         let mark = |kind, simulation: &Simulation<'_>| {
@@ -77,6 +79,7 @@ impl Simulated {
 /// Records the events of a simulation.
 #[derive(Debug, Default)]
 pub struct Recorder {
+    detail: Detail,
     /// The events so far, in time order.
     pub events: Vec<Event>,
     /// The sender of each user event, which is the first node to receive it.
@@ -86,12 +89,21 @@ pub struct Recorder {
 }
 
 impl Recorder {
+    /// Creates a recorder. Failed probes and syncs need [`Detail::Packets`], which is slower.
+    pub fn new(detail: Detail) -> Self {
+        Self { detail, ..Self::default() }
+    }
+
     fn push(&mut self, now: Time, kind: Kind, observer: usize, subject: usize) {
         self.events.push(Event { at: now.0 as f64 / 1e9, kind, observer, subject });
     }
 }
 
 impl Watch for Recorder {
+    fn detail(&self) -> Detail {
+        self.detail
+    }
+
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         let node = context.slot.0 as usize;
         let (kind, subject) = match event {
@@ -255,7 +267,7 @@ fn scenario(cell: &Cell, settled: f64, begin: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::{Slot, watch::Detail};
+    use wavetank_sim_core::Slot;
 
     use super::*;
 

@@ -48,7 +48,8 @@ pub fn main() -> ExitCode {
     }
     let mut large = cell::large();
     large.retain(|(name, _)| wanted(name));
-    if rows.is_empty() && large.is_empty() && !wanted("rapid") {
+    let published = rapid::rows(wanted);
+    if rows.is_empty() && large.is_empty() && published.is_empty() {
         eprintln!("error: no case matches `--only`; docs/accuracy.md lists their names");
         return ExitCode::from(2);
     }
@@ -67,8 +68,8 @@ pub fn main() -> ExitCode {
         print!("{table}");
         holds &= large_hold;
     }
-    if wanted("rapid") {
-        print!("\n{}", rapid::markdown());
+    if !published.is_empty() {
+        print!("\n{}{published}", rapid::HEADER);
     }
     ExitCode::from(u8::from(!holds))
 }

@@ -4,6 +4,11 @@
 //! A call to a silent server has no answer and no error. It hangs until the keep-alive of its
 //! connection fails.
 
+use std::{
+    cmp::Ordering,
+    collections::{BinaryHeap, VecDeque, binary_heap::PeekMut},
+};
+
 use wavetank_protocol::{
     NEVER, Nanos, Time,
     member::AddressId,
@@ -34,8 +39,8 @@ const REBALANCE_INTERVAL: Nanos = 2 * MINUTE;
 pub(super) enum Waiting {
     /// The time of its next attempt.
     Retry,
-    /// The answer to the attempt with this number, from the server at this address.
-    Server(u64, AddressId),
+    /// The answer from the server at this address.
+    Server(AddressId),
     /// The commit of its log entry.
     Commit(Index),
     /// A change of the lock that it watches.
@@ -53,14 +58,37 @@ struct Pending {
     began: Time,
     retries: u32,
     waiting: Waiting,
+    /// The number of its current wait. Waits that end together are handled in this order.
+    number: u64,
     deadline: Time,
 }
 
 impl Pending {
     fn waits_for(&self, server: AddressId) -> bool {
-        matches!(self.waiting, Waiting::Server(_, to) if to == server)
+        self.waiting == Waiting::Server(server)
     }
 }
+
+/// The operation that is due first is the greatest.
+impl Ord for Pending {
+    fn cmp(&self, other: &Self) -> Ordering {
+        (other.deadline, other.number).cmp(&(self.deadline, self.number))
+    }
+}
+
+impl PartialOrd for Pending {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Pending {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Pending {}
 
 /// A long-lived connection to a server.
 #[derive(Clone, Copy, Debug)]
@@ -84,8 +112,12 @@ pub(super) struct Router {
     latest: [Option<AddressId>; 2],
     rebalance_at: Time,
     connections: Vec<Connection>,
-    pending: Vec<Pending>,
-    /// The number of attempts and connections so far.
+    /// The operations that wait for another server, in the order of their numbers.
+    forwarded: VecDeque<Pending>,
+    /// The operations that wait on this agent. Without a leader, a server holds thousands, so routine
+    /// inputs must not scan them.
+    held: BinaryHeap<Pending>,
+    /// The number of waits and connections so far.
     count: u64,
 }
 
@@ -98,7 +130,8 @@ impl Router {
             latest: [None; 2],
             rebalance_at: NEVER,
             connections: Vec::new(),
-            pending: Vec::new(),
+            forwarded: VecDeque::new(),
+            held: BinaryHeap::new(),
             count: peers.len() as u64,
         };
         router.rebalance(cx);
@@ -149,7 +182,7 @@ impl Router {
 
     pub fn next_wake(&self) -> Time {
         let pings = self.connections.iter().map(|connection| connection.ping_at);
-        pings.chain(self.pending.iter().map(|p| p.deadline)).fold(self.rebalance_at, Time::min)
+        pings.chain(self.held.peek().map(|p| p.deadline)).fold(self.rebalance_at, Time::min)
     }
 
     /// Shuffles the servers.
@@ -182,10 +215,26 @@ impl Router {
         }
     }
 
-    /// Removes and returns the first operation that matches.
+    /// Keeps an operation on this agent, at most until `deadline`.
+    fn hold(&mut self, pending: Pending, waiting: Waiting, deadline: Time) {
+        self.count += 1;
+        self.held.push(Pending { waiting, number: self.count, deadline, ..pending });
+    }
+
+    /// Removes and returns the matching operation that has been held the longest.
     fn take(&mut self, matches: impl Fn(&Pending) -> bool) -> Option<Pending> {
-        let index = self.pending.iter().position(matches)?;
-        Some(self.pending.remove(index))
+        let first = *self.held.iter().filter(|p| matches(p)).min_by_key(|p| p.number)?;
+        self.held.retain(|other| *other != first);
+        Some(first)
+    }
+
+    /// Removes and returns the due operation that has been held the longest.
+    fn take_due(&mut self, now: Time) -> Option<Pending> {
+        // The deadlines that passed during a pause all expire now.
+        while let Some(mut late) = self.held.peek_mut().filter(|p| p.deadline < now) {
+            late.deadline = now;
+        }
+        self.held.peek_mut().filter(|p| p.deadline == now).map(PeekMut::pop)
     }
 }
 
@@ -198,50 +247,42 @@ impl Agent {
         caller: Option<CallId>,
         is_probe: bool,
     ) {
-        let (began, waiting) = (cx.now(), Waiting::Retry);
+        let (began, waiting, number, deadline) = (cx.now(), Waiting::Retry, 0, NEVER);
         self.attempt(
             cx,
-            Pending { operation, caller, is_probe, began, retries: 0, waiting, deadline: NEVER },
+            Pending { operation, caller, is_probe, began, retries: 0, waiting, number, deadline },
         );
     }
 
     /// Performs an operation or forwards it one step.
-    fn attempt(&mut self, cx: &mut impl Context<Self>, mut pending: Pending) {
-        (pending.waiting, pending.deadline) =
-            match self.serve(cx, pending.operation, pending.is_probe) {
-                Ok(Step::Done(done)) => return self.end(cx, pending, Ok(done)),
-                Ok(Step::Wait(waiting, limit)) => (waiting, cx.now() + limit),
-                Ok(Step::Forward(address)) => {
-                    let latest = &mut self.router.latest[usize::from(pending.is_probe)];
-                    if latest.replace(address) != Some(address) {
-                        cx.emit(Event::Routed(address, pending.is_probe));
-                    }
-                    self.router.connect(cx, address);
-                    self.router.count += 1;
-                    let (attempt, request) =
-                        (self.router.count, Request::Forward(pending.operation));
-                    let blocks = if let Operation::Watch(watch) = pending.operation {
-                        watch.wait * 17 / 16
-                    } else {
-                        0
-                    };
-                    cx.call(
-                        address,
-                        Token::Forward(attempt),
-                        request,
-                        self.config.rpc_client_timeout + blocks,
-                    );
-                    (Waiting::Server(attempt, address), NEVER)
-                }
-                Err(error) => return self.fail(cx, pending, error),
-            };
-        self.router.pending.push(pending);
+    fn attempt(&mut self, cx: &mut impl Context<Self>, pending: Pending) {
+        match self.serve(cx, pending.operation, pending.is_probe) {
+            Ok(Step::Done(done)) => self.end(cx, pending, Ok(done)),
+            Ok(Step::Wait(waiting, limit)) => self.router.hold(pending, waiting, cx.now() + limit),
+            Ok(Step::Forward(address)) => self.forward(cx, pending, address),
+            Err(error) => self.fail(cx, pending, error),
+        }
+    }
+
+    fn forward(&mut self, cx: &mut impl Context<Self>, pending: Pending, address: AddressId) {
+        let latest = &mut self.router.latest[usize::from(pending.is_probe)];
+        if latest.replace(address) != Some(address) {
+            cx.emit(Event::Routed(address, pending.is_probe));
+        }
+        self.router.connect(cx, address);
+        self.router.count += 1;
+        let (number, waiting) = (self.router.count, Waiting::Server(address));
+        let blocks =
+            if let Operation::Watch(watch) = pending.operation { watch.wait * 17 / 16 } else { 0 };
+        let timeout = self.config.rpc_client_timeout + blocks;
+        cx.call(address, Token::Forward(number), Request::Forward(pending.operation), timeout);
+        self.router.forwarded.push_back(Pending { waiting, number, ..pending });
     }
 
     /// Within `rpc_hold_timeout`, retries an operation that found no leader, or a read whose
     /// connection broke (`canRetry`). Other errors are final.
     fn fail(&mut self, cx: &mut impl Context<Self>, mut pending: Pending, error: Error) {
-        if let Waiting::Server(_, address) = pending.waiting {
+        if let Waiting::Server(address) = pending.waiting {
             let order = &mut self.router.orders[usize::from(pending.is_probe)];
             if let Some(server) = &mut self.server {
                 server.wan.demote(address);
@@ -262,9 +303,8 @@ impl Agent {
         let longest = (hold / JITTER_FRACTION) << doublings;
         let shortest = if doublings == 0 { 1 } else { longest / 2 };
         pending.retries += 1;
-        pending.waiting = Waiting::Retry;
-        pending.deadline = cx.now() + shortest + cx.random(longest.saturating_sub(shortest));
-        self.router.pending.push(pending);
+        let deadline = cx.now() + shortest + cx.random(longest.saturating_sub(shortest));
+        self.router.hold(pending, Waiting::Retry, deadline);
     }
 
     fn end(&mut self, cx: &mut impl Context<Self>, pending: Pending, result: Result<Done, Error>) {
@@ -281,8 +321,8 @@ impl Agent {
         attempt: u64,
         result: Result<Response, CallError>,
     ) {
-        let is_meant = |p: &Pending| matches!(p.waiting, Waiting::Server(n, _) if n == attempt);
-        let Some(pending) = self.router.take(is_meant) else { return };
+        let index = self.router.forwarded.binary_search_by_key(&attempt, |p| p.number).ok();
+        let Some(pending) = index.and_then(|i| self.router.forwarded.remove(i)) else { return };
         match result {
             Ok(Response::Forward(Ok(done))) => self.end(cx, pending, Ok(done)),
             Ok(Response::Forward(Err(error))) => self.fail(cx, pending, error),
@@ -290,7 +330,7 @@ impl Agent {
                 self.fail(cx, pending, Error::Timeout);
             }
             Err(CallError::Refused) => {
-                if let Waiting::Server(_, address) = pending.waiting {
+                if let Waiting::Server(address) = pending.waiting {
                     cx.emit(Event::Refused(address));
                 }
                 self.fail(cx, pending, Error::Refused);
@@ -309,10 +349,12 @@ impl Agent {
             return;
         }
         let Connection { address, is_open, .. } = connections.remove(index);
-        if self.router.pending.iter().any(|pending| pending.waits_for(address)) {
+        if self.router.forwarded.iter().any(|pending| pending.waits_for(address)) {
             cx.emit(Event::KeepAliveFailed(address, is_open));
         }
-        while let Some(pending) = self.router.take(|pending| pending.waits_for(address)) {
+        while let Some(index) = self.router.forwarded.iter().position(|p| p.waits_for(address))
+            && let Some(pending) = self.router.forwarded.remove(index)
+        {
             self.fail(cx, pending, Error::Connection);
         }
     }
@@ -322,19 +364,19 @@ impl Agent {
         if self.router.rebalance_at <= now {
             self.router.rebalance(cx);
         }
-        let Router { connections, pending, .. } = &mut self.router;
-        let is_busy = |address| pending.iter().any(|p| p.waits_for(address));
+        let Router { connections, forwarded, .. } = &mut self.router;
+        let is_busy = |address| forwarded.iter().any(|p| p.waits_for(address));
         connections.retain(|c| c.ping_at > now || now - c.used < MAX_IDLE || is_busy(c.address));
         for connection in connections.iter_mut().filter(|c| c.ping_at <= now) {
             connection.ping_at = NEVER;
             let token = Token::Ping(connection.number);
             cx.call(connection.address, token, Request::Ping, KEEP_ALIVE_TIMEOUT);
         }
-        while let Some(pending) = self.router.take(|pending| pending.deadline <= now) {
+        while let Some(pending) = self.router.take_due(now) {
             match pending.waiting {
                 Waiting::Retry => self.attempt(cx, pending),
                 Waiting::Change => self.end_watch(cx, pending),
-                Waiting::Server(..) | Waiting::Commit(_) => {
+                Waiting::Server(_) | Waiting::Commit(_) => {
                     self.end(cx, pending, Err(Error::Timeout));
                 }
             }

@@ -1,6 +1,8 @@
 //! Consul's catalog, DNS and locks: comparisons with measurements of Consul 1.7.3, and public bug
 //! reports. `docs/accuracy.md` describes the measurements.
 
+use std::time::Instant;
+
 use rayon::prelude::*;
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
 
@@ -212,6 +214,30 @@ fn queries_fail_and_hang_after_a_server_fault_as_measured() {
     assert_within(hanging.len() as f64, 7.0, 23.0);
     assert_within(hanging[0], 9.9, 20.0);
     assert_within(hanging[hanging.len() - 1], 30.0, 40.5);
+}
+
+/// A server without a leader holds every query for 7s. If each retry scans the held queries, the
+/// outage takes about 40 times as long as the calm run, instead of twice as long.
+#[test]
+fn held_queries_do_not_slow_each_other_down() {
+    let cluster = "preset: consul-lan, nodes: 30, consul: {version: \"1.7.3\", servers: 3}";
+    let sections = "services: {web: {nodes: clients}, api: {nodes: clients}}\n\
+                    dns: {nodes: clients, interval: 10ms, allow_stale: false}\n";
+    let run = |timeline: &[&str]| {
+        let plan = plan(&(text(cluster, "latency: 100us", "12s", timeline) + sections));
+        let started = Instant::now();
+        let hanging = count(&Simulation::run(&plan, 1), "dns.hanging");
+        (started.elapsed(), hanging)
+    };
+    // Other tests compete for the CPU, so one of three attempts is enough.
+    let is_fast = (0..3).any(|_| {
+        let ((calm, _), (outage, hanging)) =
+            (run(&[]), run(&["at: 0s, crash: [node-00, node-01]"]));
+        println!("calm: {calm:?}, outage: {outage:?}");
+        assert!(hanging > 10_000, "only {hanging} queries were held");
+        outage < 10 * calm
+    });
+    assert!(is_fast, "the outage took more than 10 times as long as the calm run");
 }
 
 #[test]

@@ -6,16 +6,18 @@
 use std::fmt::Write as _;
 
 use rayon::prelude::*;
-use wavetank_sim_core::{cluster::Simulation, outcome::Outcome, watch::Detail};
+use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
 
 use super::{
     counts::{gauge_mean, plan},
     stats,
+    table::number,
 };
 use crate::real_memberlist::{record::Kind, simulated::Recorder};
 
 /// The head of the table.
-pub const HEADER: &str = "| experiment | statistic | paper | simulated |\n|---|---|---:|---:|\n";
+pub const HEADER: &str =
+    "| experiment | statistic | paper | simulated median (range) |\n|---|---|---:|---:|\n";
 /// Runs per experiment, as in the paper's bootstrap experiment.
 const RUNS: u64 = 5;
 /// Start of each fault, in seconds.
@@ -39,7 +41,7 @@ impl Run {
             "version: 1\nname: rapid\nduration: {seconds}s\ntimeline: [{timeline}]\ncluster: \
              {{preset: memberlist-lan, compat: \"0.2\", nodes: {nodes}, start: {start}}}"
         ));
-        let (outcome, recorder) = Simulation::run_watched(&plan, seed, Recorder::new(Detail::Events));
+        let (outcome, recorder) = Simulation::run_watched(&plan, seed, Recorder::default());
         let mut events = recorder.events.iter().peekable();
         let mut sizes = vec![known; nodes];
         let report = |second| {
@@ -154,20 +156,16 @@ pub fn rows(wanted: impl Fn(&str) -> bool) -> String {
         let runs: Vec<Vec<f64>> = (1..=RUNS).into_par_iter().map(measure).collect();
         for (i, (statistic, paper, _)) in statistics.iter().enumerate() {
             let values = stats::sorted(runs.iter().map(|run| Some(run[i]).filter(|v| !v.is_nan())));
-            let [mean, min, max] = [
-                stats::mean(&values),
-                stats::quantile(&values, 0.0),
-                stats::quantile(&values, 1.0),
-            ]
-            .map(super::table::number);
+            let [min, median, max] =
+                [0.0, 0.5, 1.0].map(|share| number(stats::quantile(&values, share)));
             let never = match runs.len() - values.len() {
                 0 => String::new(),
-                n => format!(", never in {n} runs"),
+                n => format!(", never in {n} of {RUNS}"),
             };
             let name = std::mem::take(&mut name);
             let _ = writeln!(
                 text,
-                "| {name} | {statistic} | {paper} | {mean} ({min} to {max}){never} |"
+                "| {name} | {statistic} | {paper} | {median} ({min} to {max}){never} |"
             );
         }
     }

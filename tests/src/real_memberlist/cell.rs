@@ -195,6 +195,7 @@ pub fn large() -> Vec<(String, Cell)> {
         (200, ", fast", fast, 3..5),
         (200, ", Serf", serf, 1..3),
         (500, "", default, 0..3),
+        (500, ", Serf", serf, 2..3),
         (1000, "", default, 0..3),
     ]
     .into_iter()

@@ -26,11 +26,11 @@ pub enum Kind {
     Dead,
     /// The observer received the subject's update (`NotifyUpdate`) or user event.
     Received,
-    /// One of the observer's probes failed.
+    /// A probe failed. Simulations do not record the node.
     Suspected,
     /// The observer refuted a suspect or dead message.
     Refuted,
-    /// The observer connected to a member for a push/pull sync or a join.
+    /// A node connected for a push/pull sync or a join. Simulations do not record the node.
     Synced,
 }
 

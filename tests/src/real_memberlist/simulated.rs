@@ -1,24 +1,12 @@
 //! Simulates the memberlist experiments and records the same events as the Go harness.
 
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
-    rc::Rc,
-};
+use std::{cell::RefCell, collections::BTreeMap, fmt::Write as _, rc::Rc};
 
-use wavetank_protocol::{
-    Time,
-    member::Status,
-    message::MessageKind,
-    serf,
-    swim::{self, DialPurpose, ProbeEnd},
-    time::SECOND,
-};
+use wavetank_protocol::{Time, member::Status, message::MessageKind, serf, swim, time::SECOND};
 use wavetank_sim_core::{
     cluster::Simulation,
     plan::Plan,
-    watch::{self, Detail, EventContext, SerfStep, Watch},
+    watch::{self, EventContext, SerfStep, Watch},
 };
 
 use super::{
@@ -50,9 +38,7 @@ impl Simulated {
 
     /// Simulates one cluster and returns its statistics.
     pub fn run(&self, seed: u64) -> Measurements {
-        let timed = [CellKind::Crash, CellKind::Update, CellKind::Burst].contains(&self.cell.kind);
-        let detail = if timed { Detail::Events } else { Detail::Packets };
-        let recorder = Rc::new(RefCell::new(Recorder::new(detail)));
+        let recorder = Rc::new(RefCell::new(Recorder::default()));
         let mut watch = Rc::clone(&recorder);
         let mut simulation = Simulation::watched(&self.plan, seed, &mut watch);
         let mark = |kind, simulation: &Simulation<'_>| {
@@ -68,8 +54,19 @@ impl Simulated {
                 && recovery(&self.cell, &recorder.borrow().events).contains(&("split", 0.0))
         };
         while until < self.plan.duration && !recovered() {
-            until = self.plan.duration.min(until + 20 * SECOND);
-            simulation.advance(Time(until));
+            // Watching single probes and connections would be slow, so read their counters every 0.1s.
+            for _ in 0..100 {
+                let before = *simulation.lan().counts();
+                until = self.plan.duration.min(until + SECOND / 10);
+                simulation.advance(Time(until));
+                let after = simulation.lan().counts();
+                for (kind, count) in [
+                    (Kind::Suspected, after.probes_failed - before.probes_failed),
+                    (Kind::Synced, after.tcp_connect - before.tcp_connect),
+                ] {
+                    (0..count).for_each(|_| recorder.borrow_mut().push(Time(until), kind, 0, 0));
+                }
+            }
         }
         mark(Kind::Ended, &simulation);
         statistics(&self.cell, &recorder.borrow().events)
@@ -79,31 +76,19 @@ impl Simulated {
 /// Records the events of a simulation.
 #[derive(Debug, Default)]
 pub struct Recorder {
-    detail: Detail,
     /// The events so far, in time order.
     pub events: Vec<Event>,
     /// The sender of each user event, which is the first node to receive it.
     senders: BTreeMap<u32, usize>,
-    /// The node and token of each push/pull sync that has not connected.
-    syncs: BTreeSet<(usize, u32)>,
 }
 
 impl Recorder {
-    /// Creates a recorder. Failed probes and syncs need [`Detail::Packets`], which is slower.
-    pub fn new(detail: Detail) -> Self {
-        Self { detail, ..Self::default() }
-    }
-
     fn push(&mut self, now: Time, kind: Kind, observer: usize, subject: usize) {
         self.events.push(Event { at: now.0 as f64 / 1e9, kind, observer, subject });
     }
 }
 
 impl Watch for Recorder {
-    fn detail(&self) -> Detail {
-        self.detail
-    }
-
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         let node = context.slot.0 as usize;
         let (kind, subject) = match event {
@@ -122,24 +107,10 @@ impl Watch for Recorder {
                 // Members of these clusters are numbered like their slots.
                 (kind, member.0 as usize)
             }
-            watch::Event::Swim(swim::Event::Probed { end: ProbeEnd::Failed, .. }) => {
-                (Kind::Suspected, node)
-            }
             watch::Event::Swim(swim::Event::Refuted { message, .. })
                 if message.kind() != MessageKind::Alive =>
             {
                 (Kind::Refuted, node)
-            }
-            watch::Event::Swim(&swim::Event::Dialled { token, purpose, .. }) => {
-                if !matches!(purpose, DialPurpose::Ping(_)) {
-                    self.syncs.insert((node, token));
-                }
-                return;
-            }
-            watch::Event::Swim(&swim::Event::Connected { token })
-                if self.syncs.remove(&(node, token)) =>
-            {
-                (Kind::Synced, node)
             }
             watch::Event::Serf(SerfStep::Event(serf::Event::User { body, .. })) => {
                 (Kind::Received, *self.senders.entry(body.0).or_insert(node))
@@ -267,7 +238,7 @@ fn scenario(cell: &Cell, settled: f64, begin: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim_core::Slot;
+    use wavetank_sim_core::{Slot, watch::Detail};
 
     use super::*;
 

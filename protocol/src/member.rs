@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 
 use rustc_hash::FxHasher;
 
-use crate::intern::{InternTable, LiveIds, Slab};
+use crate::intern::{IdSet, InternTable, LiveIds, Slab};
 
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
@@ -40,9 +40,34 @@ id!(
     AttributesId
 );
 id!(
-    /// The ID of an interned [`MemberState`].
+    /// The ID of an interned [`MemberState`]. The two low bits are its status.
     MemberStateId
 );
+
+impl MemberStateId {
+    /// Returns the ID of the `n`th state in an interner, with the status alive.
+    #[inline]
+    pub const fn nth(n: u32) -> Self {
+        Self(n << 2)
+    }
+
+    /// Returns the state's status, without reading the interner.
+    #[inline]
+    pub const fn status(self) -> Status {
+        match self.0 & 3 {
+            0 => Status::Alive,
+            1 => Status::Suspect,
+            2 => Status::Dead,
+            _ => Status::Left,
+        }
+    }
+
+    /// Returns the ID of the state that differs from this one only in its status.
+    #[inline]
+    const fn with_status(self, status: Status) -> Self {
+        Self(self.0 & !3 | status as u32)
+    }
+}
 
 /// The default port of memberlist and Serf. Other products also use four-digit ports, so strings
 /// and messages that contain a port have the same length.
@@ -119,9 +144,6 @@ pub struct MemberState {
     pub attributes: AttributesId,
 }
 
-/// Number of entries in `Interner::accepted_cache`.
-const ACCEPTED_CACHE_LEN: usize = 4096;
-
 /// Shared storage for member names, attributes, member states and user message lengths.
 #[derive(Clone, Debug, Default)]
 pub struct Interner {
@@ -131,9 +153,9 @@ pub struct Interner {
     /// The unused member IDs, in descending order.
     free_members: Vec<u32>,
     attributes: InternTable<Attributes>,
-    states: InternTable<MemberState>,
-    /// Recent results of [`Self::intern_accepted`], indexed by claim ID modulo the cache length.
-    accepted_cache: Vec<MemberStateId>,
+    /// Each state's member, incarnation and attributes. States that differ only in their status
+    /// share an entry, which keeps this table in the CPU cache during an outage.
+    states: InternTable<(MemberId, u32, AttributesId)>,
     user_message_lens: Slab<u32>,
     last_meta: u32,
     address_bytes: u8,
@@ -195,29 +217,23 @@ impl Interner {
     /// Interns a member state and returns its ID.
     #[inline]
     pub fn intern_state(&mut self, state: MemberState) -> MemberStateId {
-        MemberStateId(self.states.intern(state))
+        let index = self.states.intern((state.member, state.incarnation, state.attributes));
+        MemberStateId::nth(index).with_status(state.status)
     }
 
-    /// Interns the state that results from accepting a suspect or dead message.
-    ///
-    /// Most nodes that accept the same message end up with the same state, so the last result is
-    /// cached.
+    /// Interns the state that replaces `held` when a node accepts a suspect or dead message.
     #[inline]
     pub fn intern_accepted(
         &mut self,
-        accusation: MemberStateId,
-        state: MemberState,
+        held: MemberStateId,
+        status: Status,
+        incarnation: u32,
     ) -> MemberStateId {
-        let place = accusation.index() % ACCEPTED_CACHE_LEN;
-        match self.accepted_cache.get(place) {
-            Some(&id) if self.state(id) == state => id,
-            _ => {
-                let id = self.intern_state(state);
-                self.accepted_cache.resize(ACCEPTED_CACHE_LEN, id);
-                self.accepted_cache[place] = id;
-                id
-            }
+        let record = self.state(held);
+        if record.incarnation == incarnation {
+            return held.with_status(status);
         }
+        self.intern_state(MemberState { status, incarnation, ..record })
     }
 
     /// Interns the claim that `member` is suspect or dead at `incarnation`, and returns its ID.
@@ -237,15 +253,17 @@ impl Interner {
 
     /// Frees everything that is not live, after marking the IDs that live entries refer to.
     pub fn retain(&mut self, live: &mut LiveIds) {
-        for state in live.states.iter().map(|id| self.states[id]) {
+        let mut entries = IdSet::default();
+        for id in live.states.iter() {
+            let state = self.state(MemberStateId(id));
+            entries.insert(id >> 2);
             live.members.insert(state.member.0);
             live.attributes.insert(state.attributes.0);
         }
         live.attributes.iter().for_each(|id| live.addresses.insert(self.attributes[id].address.0));
-        self.states.retain(&live.states);
+        self.states.retain(&entries);
         self.attributes.retain(&live.attributes);
         self.user_message_lens.retain(&live.messages);
-        self.accepted_cache.clear();
         let mut names = String::new();
         for member in (0..self.member_count()).map(MemberId) {
             let name = if live.members.contains(member.0) { self.name(member) } else { "" };
@@ -278,7 +296,8 @@ impl Interner {
     /// Returns the member state with the given ID.
     #[inline]
     pub fn state(&self, id: MemberStateId) -> MemberState {
-        self.states[id.0]
+        let (member, incarnation, attributes) = self.states[id.0 >> 2];
+        MemberState { member, status: id.status(), incarnation, attributes }
     }
 
     /// Returns the attributes with the given ID, which must not be [`Interner::NO_ATTRIBUTES`].

@@ -7,6 +7,9 @@
 /// The cache line size in bytes.
 const CACHE_LINE: usize = 64;
 
+/// How many of a node's events to prefetch for before handling them. Their cache misses overlap.
+pub const BATCH: usize = 64;
+
 /// Prefetches the first `lines` cache lines of an item.
 #[inline]
 pub fn prefetch<T>(items: &[T], index: usize, lines: usize) {
@@ -14,6 +17,16 @@ pub fn prefetch<T>(items: &[T], index: usize, lines: usize) {
     let first = std::ptr::from_ref(item).cast::<i8>();
     for line in 0..lines.min(size_of::<T>().div_ceil(CACHE_LINE)) {
         hint(first.wrapping_add(line * CACHE_LINE));
+    }
+}
+
+/// Prefetches a small item that may span two cache lines.
+#[inline]
+pub fn prefetch_unaligned<T>(items: &[T], index: usize) {
+    let first = items.as_ptr().wrapping_add(index).cast::<i8>();
+    hint(first);
+    if size_of::<T>() > align_of::<T>() {
+        hint(first.wrapping_add(size_of::<T>() - 1));
     }
 }
 

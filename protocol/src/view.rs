@@ -7,6 +7,7 @@
 use crate::{
     member::{AddressId, Interner, MemberId, MemberStateId},
     order::MemberOrder,
+    prefetch::prefetch,
 };
 
 /// The ID of a view snapshot taken for a push/pull sync. The store keeps the snapshot until it is
@@ -18,6 +19,10 @@ pub struct PushPullStateId(pub u32);
 pub trait View {
     /// Returns a member's state, or `None` if the member is unknown.
     fn get(&self, member: MemberId) -> Option<MemberStateId>;
+
+    /// Hints that a member's state will be read soon.
+    #[inline]
+    fn prefetch(&self, _member: MemberId) {}
 
     /// Returns a member's address, or `None` if the member is unknown.
     #[inline]
@@ -138,7 +143,14 @@ impl PlainTable {
         self.entries.get(member.index()).copied().filter(|b| *b != UNKNOWN)
     }
 
+    /// Prefetches a member's state.
+    #[inline]
+    pub fn prefetch(&self, member: MemberId) {
+        prefetch(&self.entries, member.index(), 1);
+    }
+
     /// Sets a member's state. Passing `MemberStateId(u32::MAX)` removes the member.
+    #[inline]
     pub fn set(&mut self, member: MemberId, state: MemberStateId) {
         if self.entries.len() <= member.index() {
             self.entries.resize(member.index() + 1, UNKNOWN);

@@ -27,7 +27,7 @@ use super::{Broadcast, Budget, Cold, NOBODY, SortKey, UNIQUE};
 use crate::{
     message::Message,
     prefetch::{prefetch, prefetch_all},
-    table::{Table, TableRecord},
+    table::{Table, round_capacity},
 };
 
 /// Number of items in a word of a bitmap.
@@ -59,22 +59,6 @@ impl Bitmap {
 struct Entry {
     id: u32,
     name: u32,
-}
-
-/// The position of the latest item with a given name. The item may no longer be queued.
-#[derive(Clone, Copy, Debug)]
-struct NameEntry {
-    name: u32,
-    position: u32,
-}
-
-impl TableRecord for NameEntry {
-    const VACANT: Self = Self { name: UNIQUE, position: 0 };
-
-    #[inline]
-    fn key(&self) -> u32 {
-        self.name
-    }
 }
 
 /// The items that share a transmit count.
@@ -123,7 +107,8 @@ pub(super) struct Log {
     gap: Range<usize>,
     /// Number of queued items.
     len: u32,
-    positions: Table<NameEntry>,
+    /// The position of the latest item with each name. The item may no longer be queued.
+    positions: Table<u32>,
     /// The words of all bitmaps.
     bitmaps: Vec<u64>,
     /// Items that need individual handling when sent: either a call is waiting for them, or a
@@ -146,10 +131,12 @@ impl Log {
         log
     }
 
-    /// Compacts the log, leaving a gap of `room` positions where an item with ID `new_id` belongs.
+    /// Compacts the log, leaving a gap of at least `room` positions where an item with ID `new_id`
+    /// belongs.
     #[inline(never)]
     fn rewrite(&mut self, new_id: u32, room: usize) {
-        let capacity = self.len as usize + room;
+        let capacity = round_capacity(self.len as usize + room);
+        let room = capacity - self.len as usize;
         let mut positions = std::mem::take(&mut self.positions);
         positions.clear();
         let mut messages = vec![Message::user(0); capacity];
@@ -160,7 +147,7 @@ impl Log {
             let to = if entry.id <= new_id { count } else { count + room };
             (messages[to], entries[to], moved_to[from]) = (self.messages[from], entry, to as u32);
             if entry.name != UNIQUE {
-                positions.insert(NameEntry { name: entry.name, position: to as u32 });
+                positions.insert(entry.name, to as u32);
             }
             before_gap += usize::from(entry.id <= new_id);
             count += 1;
@@ -276,7 +263,7 @@ impl Log {
         self.messages[position] = message;
         self.entries[position] = Entry { id, name };
         if name != UNIQUE {
-            self.positions.insert(NameEntry { name, position: position as u32 });
+            self.positions.insert(name, position as u32);
         }
         let index = self.by_len.partition_point(|(longer, _)| *longer > len);
         if self.by_len.get(index).is_none_or(|(other, _)| *other != len) {
@@ -351,7 +338,7 @@ impl Log {
             self.len -= 1;
             self.write(self.gap.start, item);
             self.gap.start += 1;
-        } else if self.positions.get(name).is_some_and(|last| last.position as usize == position) {
+        } else if self.positions.get(name) == Some(&(position as u32)) {
             self.positions.remove(name);
         }
     }
@@ -403,7 +390,7 @@ impl Log {
     /// [`NOBODY`]), or `None` if no such item is queued.
     #[inline]
     pub fn invalidate(&mut self, name: u32) -> Option<u32> {
-        let position = self.positions.get(name)?.position as usize;
+        let position = *self.positions.get(name)? as usize;
         if !self.contains(QUEUED, position) {
             return None;
         }

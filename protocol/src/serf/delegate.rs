@@ -23,6 +23,8 @@ pub struct SerfDelegate<'a, O> {
     /// The simulation's outbox, which carries out the node's actions.
     pub(super) inner: &'a mut O,
     pub(super) serf: &'a mut Serf,
+    /// The events that Serf handles when the memberlist call returns.
+    pub(super) swim_events: Vec<Event>,
     /// The payload of the ack being handled, if any.
     pub(super) ack_payload: Option<AckPayload>,
     /// The memberlist settings.
@@ -79,10 +81,10 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
             Event::StateChanged { .. }
             | Event::UserMessage { .. }
             | Event::Merged { .. }
-            | Event::Conflict { .. } => self.serf.push_swim_event(event),
+            | Event::Conflict { .. } => self.swim_events.push(event),
             Event::Joined { .. } | Event::LeaveReturned { .. } | Event::UpdateReturned { .. } => {
                 // Serf emits events of its own when its part of the join, leave or update is done.
-                self.serf.push_swim_event(event);
+                self.swim_events.push(event);
                 return;
             }
             _ => {}

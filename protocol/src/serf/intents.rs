@@ -12,7 +12,7 @@ use super::{
 use crate::{
     member::{AttributesId, MemberId, MemberStateId, PORT},
     queue::Notify,
-    swim::Via,
+    swim::{self, Via},
     time::{Nanos, Time},
     view::View,
 };
@@ -56,6 +56,25 @@ pub(super) enum Forced {
 }
 
 impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
+    /// Prefetches the memory that [`Self::handle_state_change`] needs for these events.
+    pub(super) fn prefetch_state_changes(&mut self, events: &[swim::Event]) {
+        let (failed, mut returned) = (&self.serf.members.failed, 0);
+        for event in events {
+            let swim::Event::StateChanged { member, old: Some(old), new, .. } = *event else {
+                continue;
+            };
+            match (old.status().is_dead_or_left(), new.status().is_dead_or_left()) {
+                (false, true) => failed.prefetch_for_push(member),
+                (true, false) => {
+                    failed.prefetch_for_take(member, returned);
+                    returned += 1;
+                }
+                _ => continue,
+            }
+            self.env.out.members().prefetch(member);
+        }
+    }
+
     /// Handles a change in memberlist's member list, like Serf's `NotifyJoin`, `NotifyLeave` and
     /// `NotifyUpdate`.
     pub(super) fn handle_state_change(
@@ -73,7 +92,8 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             (true, false) => self.handle_node_leave(member),
             (true, true) => {
                 let meta = |a| interner.attributes(a).meta;
-                if old.is_some_and(|o| meta(o.attributes) != meta(new.attributes)) {
+                let is_updated = |old| old != new.attributes && meta(old) != meta(new.attributes);
+                if old.is_some_and(|o| is_updated(o.attributes)) {
                     self.handle_node_update(member, new.attributes);
                 }
             }
@@ -104,18 +124,16 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                 record.status = Status::Leaving;
             }
         }
-        if old.status == Status::Failed {
-            let timeout = self.config.flap_timeout;
-            let failed = self.serf.members.failed.get(member);
-            if failed.is_some_and(|entry| self.env.now - entry.since < timeout) {
+        if matches!(old.status, Status::Failed | Status::Left) {
+            let failed = self.serf.members.failed.take(member);
+            self.serf.members.left.take(member);
+            let is_recent =
+                |entry: FailedOrLeft| self.env.now - entry.since < self.config.flap_timeout;
+            if old.status == Status::Failed && failed.is_some_and(is_recent) {
                 self.env.out.emit_serf(Event::Flap { member });
             }
         }
         self.set_record(member, record);
-        if matches!(old.status, Status::Failed | Status::Left) {
-            self.serf.members.failed.take(member);
-            self.serf.members.left.take(member);
-        }
         self.emit_member_event(MemberEvent::Join, member, attributes, Forced::No);
     }
 

@@ -5,15 +5,15 @@
 //! ([`SerfOutbox::Members`]). Each node stores only a [`MemberSummary`]: counts, the lists of
 //! failed and left members, and the table's encoded length.
 
-use rustc_hash::FxHashMap;
-
 use super::{SerfOutbox, lamport::LTime, status::Status};
 use crate::{
-    intern::{InternTable, LiveIds},
+    intern::{IdSet, InternTable, LiveIds},
     member::{AttributesId, Interner, MemberId, MemberStateId},
+    prefetch::prefetch_unaligned,
     rng::Rng,
     serf::wire::len,
     swim::{Env, Includes},
+    table::Table,
     time::Time,
     view::View,
 };
@@ -34,31 +34,53 @@ pub const NO_RECORD: Record =
     Record { ltime: 0, attributes: Interner::NO_ATTRIBUTES, status: Status::None };
 
 /// Assigns an ID to every record that any node has had. The IDs have the type `MemberStateId` so
-/// that a [`View`] can store them.
+/// that a [`View`] can store them. The low bits of an ID are the status, so a change of status
+/// needs no lookup.
 #[derive(Debug, Default)]
-pub struct RecordInterner(InternTable<Record>);
+pub struct RecordInterner(InternTable<(LTime, AttributesId)>);
+
+const STATUS_BITS: u32 = 3;
+const STATUS_MASK: u32 = (1 << STATUS_BITS) - 1;
 
 impl RecordInterner {
     /// Returns the record with the given ID.
     #[inline]
     pub fn get(&self, id: MemberStateId) -> Record {
-        self.0[id.0]
+        let (ltime, attributes) = self.0[id.0 >> STATUS_BITS];
+        let status = match id.0 & STATUS_MASK {
+            0 => Status::None,
+            1 => Status::Alive,
+            2 => Status::Leaving,
+            3 => Status::Left,
+            _ => Status::Failed,
+        };
+        Record { ltime, attributes, status }
     }
 
-    /// Returns a record's ID, assigning one if the record is new.
-    pub fn intern(&mut self, record: Record) -> MemberStateId {
-        MemberStateId(self.0.intern(record))
+    /// Returns a record's ID, assigning one if the record is new. `old` is the record that it
+    /// replaces, if any.
+    #[inline]
+    pub fn intern(&mut self, record: Record, old: Option<MemberStateId>) -> MemberStateId {
+        let entry = (record.ltime, record.attributes);
+        let same = old.map(|old| old.0 >> STATUS_BITS).filter(|&index| self.0[index] == entry);
+        let index = same.unwrap_or_else(|| self.0.intern(entry));
+        MemberStateId(index << STATUS_BITS | record.status as u32)
     }
 
     /// Frees the records that are not live, and marks the attributes of the others.
     pub(super) fn retain(&mut self, live: &mut LiveIds) {
-        live.records.iter().for_each(|id| live.attributes.insert(self.0[id].attributes.0));
-        self.0.retain(&live.records);
+        let mut entries = IdSet::default();
+        for id in live.records.iter() {
+            entries.insert(id >> STATUS_BITS);
+            live.attributes.insert(self.get(MemberStateId(id)).attributes.0);
+        }
+        self.0.retain(&entries);
     }
 }
 
 /// A failed or left member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(C, packed(4))]
 pub struct FailedOrLeft {
     /// The member's ID.
     pub member: MemberId,
@@ -71,12 +93,9 @@ pub struct FailedOrLeft {
 #[derive(Clone, Debug, Default)]
 pub struct SwapRemoveList {
     list: Vec<FailedOrLeft>,
-    /// The index of each member, once the list is longer than [`MAX_SCANNED`].
-    positions: Option<Box<FxHashMap<MemberId, u32>>>,
+    /// The index of each member.
+    positions: Table<u32>,
 }
-
-/// Maximum list length for a linear search.
-const MAX_SCANNED: usize = 32;
 
 impl SwapRemoveList {
     /// Returns all entries in order.
@@ -84,45 +103,41 @@ impl SwapRemoveList {
         &self.list
     }
 
-    fn position(&self, member: MemberId) -> Option<usize> {
-        match &self.positions {
-            Some(positions) => positions.get(&member).map(|&position| position as usize),
-            None => self.list.iter().position(|entry| entry.member == member),
-        }
+    /// Prefetches the memory needed to push a member.
+    #[inline]
+    pub(super) fn prefetch_for_push(&self, member: MemberId) {
+        self.positions.prefetch(member.0);
+        prefetch_unaligned(&self.list, self.list.len());
     }
 
-    /// Returns a member's entry, if any.
-    pub(super) fn get(&self, member: MemberId) -> Option<FailedOrLeft> {
-        self.position(member).map(|position| self.list[position])
+    /// Prefetches the memory needed to take a member, if `earlier` others are taken before it.
+    #[inline]
+    pub(super) fn prefetch_for_take(&self, member: MemberId, earlier: usize) {
+        if let Some(&position) = self.positions.get(member.0) {
+            prefetch_unaligned(&self.list, position as usize);
+        }
+        if let Some(moved) = self.list.iter().nth_back(earlier) {
+            self.positions.prefetch(moved.member.0);
+        }
     }
 
     pub(super) fn push(&mut self, entry: FailedOrLeft) {
-        self.list.push(entry);
-        let last = self.list.len() as u32 - 1;
-        if let Some(positions) = &mut self.positions {
-            positions.insert(entry.member, last);
-        } else if self.list.len() > MAX_SCANNED {
-            let positions = self.list.iter().map(|entry| entry.member).zip(0..);
-            self.positions = Some(Box::new(positions.collect()));
+        if self.list.len() == self.list.capacity() {
+            self.list.reserve_exact(self.list.len() / 2 + 2);
         }
+        self.positions.insert(entry.member.0, self.list.len() as u32);
+        self.list.push(entry);
     }
 
     pub(super) fn take(&mut self, member: MemberId) -> Option<FailedOrLeft> {
-        self.position(member).map(|position| self.take_at(position))
-    }
-
-    pub(super) fn take_at(&mut self, position: usize) -> FailedOrLeft {
-        let removed = self.list.swap_remove(position);
-        if let Some(positions) = &mut self.positions {
-            positions.remove(&removed.member);
-            if let Some(moved) = self.list.get(position) {
-                positions.insert(moved.member, position as u32);
-            }
-            if self.list.is_empty() {
-                *self = Self::default();
-            }
+        let position = self.positions.remove(member.0)?;
+        let removed = self.list.swap_remove(position as usize);
+        if let Some(moved) = self.list.get(position as usize) {
+            self.positions.insert(moved.member.0, position);
+        } else if self.list.is_empty() {
+            self.list.shrink_to(2);
         }
-        removed
+        Some(removed)
     }
 }
 
@@ -155,7 +170,7 @@ impl MemberSummary {
             let ltime = (member.0 - first.0).into();
             let record = Record { ltime, attributes, status: Status::Alive };
             summary.count_change(interner, member, NO_RECORD, record);
-            ids.push(records.intern(record));
+            ids.push(records.intern(record, None));
         }
         (summary, ids)
     }
@@ -212,7 +227,8 @@ impl MemberSummary {
         member: MemberId,
         record: Record,
     ) -> Record {
-        let old = member_record(env, member);
+        let old_id = env.out.members().get(member);
+        let old = old_id.map_or(NO_RECORD, |id| env.world.delegates.part().records.get(id));
         if old == record {
             return old;
         }
@@ -220,7 +236,7 @@ impl MemberSummary {
         if record.status == Status::None {
             env.out.members().forget(member);
         } else {
-            let id = env.world.delegates.part_mut().records.intern(record);
+            let id = env.world.delegates.part_mut().records.intern(record, old_id);
             env.out.members().set(member, id);
         }
         old
@@ -255,7 +271,7 @@ mod tests {
     use super::*;
     use crate::rng::RngKeys;
 
-    /// With or without its index, the list has the same order as Go's slice.
+    /// The list has the same order as Go's slice.
     #[test]
     fn the_last_entry_takes_the_position_of_a_removed_one() {
         let mut rng = RngKeys::new(3).stream(1);
@@ -264,7 +280,6 @@ mod tests {
         for step in 0..20_000u64 {
             let member = MemberId(rng.below(200));
             let position = plain.iter().position(|entry| entry.member == member);
-            assert_eq!(list.get(member), position.map(|i| plain[i]));
             // The list alternately grows and shrinks.
             let grows = step % 2_000 < 1_000;
             match position {
@@ -276,12 +291,13 @@ mod tests {
                     list.push(entry);
                     plain.push(entry);
                 }
-                _ => {}
+                None => assert_eq!(list.take(member), None),
+                Some(_) => {}
             }
             assert_eq!(list.all(), plain);
             longest = longest.max(plain.len());
         }
-        assert!(longest > 2 * MAX_SCANNED);
+        assert!(longest > 64);
     }
 
     #[test]
@@ -289,12 +305,14 @@ mod tests {
         let mut records = RecordInterner::default();
         let record =
             |ltime, status| Record { ltime, attributes: AttributesId(ltime as u32), status };
-        let alive: Vec<_> = (0..9).map(|i| records.intern(record(i, Status::Alive))).collect();
-        assert_eq!(alive, (0..9).map(MemberStateId).collect::<Vec<_>>());
-        let other = records.intern(record(4, Status::Failed));
-        assert_eq!((other, records.get(other)), (MemberStateId(9), record(4, Status::Failed)));
-        assert_eq!(records.intern(record(4, Status::Failed)), other);
-        assert_eq!(records.intern(record(4, Status::Alive)), MemberStateId(4));
-        assert_eq!(records.intern(record(u64::MAX, Status::Left)), MemberStateId(10));
+        let mut old = None;
+        for ltime in [4, 5, u64::MAX, 4] {
+            for status in [Status::Alive, Status::Leaving, Status::Left, Status::Failed] {
+                let id = records.intern(record(ltime, status), old);
+                assert_eq!(records.get(id), record(ltime, status));
+                assert_eq!(records.intern(record(ltime, status), None), id);
+                old = Some(id);
+            }
+        }
     }
 }

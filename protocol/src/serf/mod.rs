@@ -54,6 +54,7 @@ use std::collections::{BTreeMap, VecDeque};
 use crate::{
     member::{AddressId, MemberId},
     message::AckPayload,
+    prefetch,
     queue::Notify,
     rng::{CounterRng, RngKeys},
     swim::{self, Env, Includes, Input, Node, Outbox, Via},
@@ -94,6 +95,8 @@ pub struct Shared {
     states: LocalStates,
     /// The records of all member tables, by ID.
     pub records: RecordInterner,
+    /// A reusable buffer for the events that a memberlist node emits in one call.
+    swim_events: Vec<swim::Event>,
 }
 
 impl Shared {
@@ -193,16 +196,12 @@ pub struct Serf {
     rng_stream: u32,
     /// Whether deadlines, queues or refutations may have changed since `wake` was computed.
     timers_dirty: bool,
-    /// Whether `swim_events` is non-empty.
-    has_swim_events: bool,
     /// Whether the clocks or queue depths may have changed since they were last sampled.
     metrics_dirty: bool,
     /// Whether the node computes a network coordinate.
     has_coordinate: bool,
     /// How many numbers were drawn from the stream of each [`RngPurpose`] except `Coordinate`.
     draws: [u32; 8],
-    /// Events that the memberlist node emitted in the current call, not yet handled.
-    swim_events: Vec<swim::Event>,
     me: MemberId,
     clocks: Clocks,
     state: SerfState,
@@ -340,12 +339,6 @@ impl Serf {
             .chain([self.queues.deadline(), self.pipeline.deadline(), self.state.deadline()])
     }
 
-    /// Buffers a memberlist event until the memberlist call returns.
-    fn push_swim_event(&mut self, event: swim::Event) {
-        self.has_swim_events = true;
-        self.swim_events.push(event);
-    }
-
     fn next_waiter_id(&mut self) -> u32 {
         self.last_waiter_id = self.last_waiter_id.wrapping_add(1);
         self.last_waiter_id
@@ -385,6 +378,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
         let mut delegate = SerfDelegate {
             inner: &mut *self.env.out,
             serf: self.serf,
+            swim_events: std::mem::take(&mut self.env.world.delegates.part_mut().swim_events),
             ack_payload,
             config: self.env.config,
             event_buffer: self.config.event_buffer,
@@ -398,24 +392,25 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
             out: &mut delegate,
         };
         let result = call(self.swim, &mut env);
-        if self.serf.has_swim_events {
-            self.process_swim_events();
+        let mut events = delegate.swim_events;
+        if !events.is_empty() {
+            self.process_swim_events(&events);
+            events.clear();
         }
+        self.env.world.delegates.part_mut().swim_events = events;
         result
     }
 
     /// Handles the events that the memberlist node emitted.
-    #[cold]
-    fn process_swim_events(&mut self) {
+    #[inline(never)]
+    fn process_swim_events(&mut self, events: &[swim::Event]) {
         self.serf.timers_dirty = true;
-        self.serf.has_swim_events = false;
-        let mut events = std::mem::take(&mut self.serf.swim_events);
-        for event in events.drain(..) {
-            self.handle_swim_event(event);
+        for batch in events.chunks(prefetch::BATCH) {
+            self.prefetch_state_changes(batch);
+            for &event in batch {
+                self.handle_swim_event(event);
+            }
         }
-        // A handler that calls the node again also handles the events of that call.
-        debug_assert!(self.serf.swim_events.is_empty());
-        self.serf.swim_events = events;
     }
 
     /// Handles a memberlist event.

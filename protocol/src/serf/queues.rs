@@ -8,6 +8,7 @@
 use super::{Config, event::QueueName};
 use crate::{
     message::Message,
+    prefetch::prefetch_all,
     queue::{BroadcastName, BroadcastQueue, Budget, Notify},
     swim::DelegateBudget,
     time::{NEVER, Time, next_tick},
@@ -49,6 +50,12 @@ impl Queues {
     /// Returns a queue, for tests and traces.
     pub fn queue(&self, queue: QueueName) -> &BroadcastQueue {
         &self.by_name[queue as usize]
+    }
+
+    /// Prefetches the queues.
+    #[inline]
+    pub fn prefetch(&self) {
+        prefetch_all(&*self.by_name);
     }
 
     /// Returns the time of the next depth check.

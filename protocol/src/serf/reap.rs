@@ -43,7 +43,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                 }
                 // As in Serf, the last entry moves to this index and is examined next. This
                 // preserves the order of member-reap events.
-                list.take_at(i);
+                list.take(member);
                 self.erase_node(member, Forced::No);
             }
         }

@@ -6,7 +6,6 @@ use super::{
     timeouts::StageTimeout,
 };
 use crate::{
-    formulas,
     member::{Interner, MemberId, MemberState, MemberStateId, Status},
     message::{Message, MessageKind},
     prefetch::prefetch_all,
@@ -79,6 +78,9 @@ impl Node {
         env: &mut Env<'_, V, O>,
         messages: &[Message],
     ) {
+        for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
+            env.view.prefetch(env.world.interner.state(message.state_id()).member);
+        }
         self.queue.prefetch_for_push();
         let mut news = std::mem::take(&mut env.world.scratch.news);
         news.clear();
@@ -267,10 +269,8 @@ impl Node {
             return;
         }
         self.broadcast(env, BroadcastName::Member(s.member), message, Notify::None);
-        let new = MemberState { status: Status::Suspect, incarnation: s.incarnation, ..record };
-        let new = env.world.interner.intern_accepted(claim, new);
-        let limits = formulas::suspicion_limits(env.config, self.order.len());
-        let stage = env.world.timeouts.first_stage(limits);
+        let new = env.world.interner.intern_accepted(old, Status::Suspect, s.incarnation);
+        let stage = env.world.timeouts.first_stage(env.config, self.order.len());
         self.non_alive.start_suspicion(&env.world.timeouts, env.now, s.member, from, stage);
         self.timers_dirty = true;
         self.non_alive_filter.insert(s.member);
@@ -313,8 +313,7 @@ impl Node {
         let notify = if about_self { Notify::Call(LEAVE) } else { Notify::None };
         self.broadcast(env, BroadcastName::Member(d.member), Message::dead(claim, from), notify);
         let status = if from == d.member { Status::Left } else { Status::Dead };
-        let new = MemberState { status, incarnation: d.incarnation, ..record };
-        let new = env.world.interner.intern_accepted(claim, new);
+        let new = env.world.interner.intern_accepted(old, status, d.incarnation);
         self.non_alive.set_dead_or_left(&env.world.timeouts, d.member, Some(env.now), status);
         self.non_alive_filter.insert(d.member);
         self.update_record(env, Some(old), new, from, via);
@@ -348,9 +347,11 @@ impl Node {
     /// Declares the suspect with the earliest expired suspicion dead (`state.go: suspectNode`;
     /// memberlist 5.5).
     pub(super) fn expire_suspicion<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
-        let suspicion =
+        let (member, suspicion) =
             self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
-        let (member, since) = (suspicion.member, suspicion.since());
+        let since = suspicion.since();
+        self.queue.prefetch_for_push();
+        self.queue.prefetch_member(member);
         let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
         let record = env.world.interner.state(env.view.get(member).expect("a suspect is known"));
         env.out.emit(Event::SuspicionExpired { member, confirmations, expected, since });

@@ -18,7 +18,7 @@ use crate::{
     intern::LiveIds,
     member::{MemberId, Status},
     prefetch::prefetch_all,
-    table::{Table, TableRecord},
+    table::{Table, TableValue},
     time::{NEVER, Nanos, Time},
 };
 
@@ -30,9 +30,8 @@ const EVERYBODY: MemberId = MemberId(u32::MAX);
 
 /// A member that is suspect, dead or left.
 #[derive(Clone, Copy, Debug)]
-#[repr(C)]
+#[repr(C, packed(4))]
 pub(super) struct NonAliveMember {
-    pub(super) member: MemberId,
     /// The first two members to report the suspicion, or the first one twice. This is enough for
     /// the LAN preset, because the last expected confirmer does not need to be stored.
     accusers: [MemberId; 2],
@@ -42,24 +41,19 @@ pub(super) struct NonAliveMember {
     since_and_status: u64,
 }
 
-impl TableRecord for NonAliveMember {
-    const VACANT: Self = Self {
-        member: MemberId(u32::MAX),
-        accusers: [EVERYBODY; 2],
-        stage: Stage::NONE,
-        since_and_status: 0,
-    };
+impl TableValue for NonAliveMember {
+    const VACANT: Self = Self { accusers: [EVERYBODY; 2], stage: Stage::NONE, since_and_status: 0 };
 
     #[inline]
-    fn key(&self) -> u32 {
-        self.member.0
+    fn is_vacant(&self) -> bool {
+        self.since_and_status == 0
     }
 }
 
 impl NonAliveMember {
-    fn new(member: MemberId, status: Status, since: Time) -> Self {
+    fn new(status: Status, since: Time) -> Self {
         let since_and_status = (status as u64) << SINCE_BITS | since.0 & SINCE;
-        Self { member, since_and_status, ..Self::VACANT }
+        Self { since_and_status, ..Self::VACANT }
     }
 
     #[inline]
@@ -176,7 +170,7 @@ impl NonAliveMembers {
             // Most bits would be set anyway, so skip the scan.
             return MemberFilter(u64::MAX);
         }
-        self.records.iter().for_each(|record| filter.insert(record.member));
+        self.records.iter().for_each(|(member, _)| filter.insert(MemberId(member)));
         filter
     }
 
@@ -235,8 +229,8 @@ impl NonAliveMembers {
         let mut members: Vec<_> = self
             .records
             .iter()
-            .filter(|record| wanted(record))
-            .map(|record| record.member)
+            .filter(|(_, record)| wanted(record))
+            .map(|(member, _)| MemberId(member))
             .collect();
         members.sort_unstable();
         members
@@ -244,7 +238,7 @@ impl NonAliveMembers {
 
     /// Adds the members that reported the current suspicions.
     pub(super) fn mark_live(&self, live: &mut LiveIds) {
-        let first = self.records.iter().flat_map(|record| record.accusers);
+        let first = self.records.iter().flat_map(|(_, record)| record.accusers);
         let more = self.cold.iter().flat_map(|cold| cold.more_accusers.values().flatten());
         first.chain(more.copied()).for_each(|accuser| live.members.insert(accuser.0));
     }
@@ -268,14 +262,15 @@ impl NonAliveMembers {
     /// Returns a suspect whose deadline would be missed, if any. Used by audits.
     pub(super) fn suspect_without_timer(&self, timeouts: &Timeouts) -> Option<MemberId> {
         let timers = || self.cold.iter().flat_map(|cold| &cold.timers).map(|timer| timer.0);
-        let is_covered = |record: &&NonAliveMember| {
+        let is_covered = |member, record: &NonAliveMember| {
             let has_timer =
-                || timers().any(|(at, of)| of == record.member && self.next_deadline <= at);
+                || timers().any(|(at, of)| of == MemberId(member) && self.next_deadline <= at);
             record.deadline(timeouts).is_none_or(|deadline| {
                 self.next_deadline <= self.horizon && self.horizon <= deadline || has_timer()
             })
         };
-        self.records.iter().find(|record| !is_covered(record)).map(|record| record.member)
+        let missed = self.records.iter().find(|&(member, record)| !is_covered(member, record));
+        missed.map(|(member, _)| MemberId(member))
     }
 
     /// Returns whether a suspect message about `member` from `from` has no effect: the member is
@@ -305,8 +300,8 @@ impl NonAliveMembers {
     ) {
         let unconfirmed = timeouts.get(stage);
         let accusers = [if unconfirmed.is_last() { EVERYBODY } else { from }; 2];
-        let record = NonAliveMember::new(member, Status::Suspect, now);
-        self.records.insert(NonAliveMember { accusers, stage, ..record });
+        let record = NonAliveMember::new(Status::Suspect, now);
+        self.records.insert(member.0, NonAliveMember { accusers, stage, ..record });
         self.suspects += 1;
         self.schedule(now, now + unconfirmed.timeout, member);
     }
@@ -348,19 +343,25 @@ impl NonAliveMembers {
         let death = since.filter(|_| status == Status::Dead).unwrap_or(Time::ZERO);
         let is_first = self.dead_or_left() == 0;
         self.earliest_death = if is_first { death } else { death.min(self.earliest_death) };
-        let old = self.records.insert(NonAliveMember::new(member, status, since.unwrap_or(NEVER)));
-        self.end_suspicion(timeouts, old);
+        let old =
+            self.records.insert(member.0, NonAliveMember::new(status, since.unwrap_or(NEVER)));
+        self.end_suspicion(timeouts, member, old);
     }
 
     /// Removes the record of a member that is alive.
     pub(super) fn set_alive(&mut self, timeouts: &Timeouts, member: MemberId) {
         let old = self.records.remove(member.0);
-        self.end_suspicion(timeouts, old);
+        self.end_suspicion(timeouts, member, old);
     }
 
     /// Ends the suspicion of a record that was replaced or removed, if it had one.
     #[inline]
-    fn end_suspicion(&mut self, timeouts: &Timeouts, old: Option<NonAliveMember>) {
+    fn end_suspicion(
+        &mut self,
+        timeouts: &Timeouts,
+        member: MemberId,
+        old: Option<NonAliveMember>,
+    ) {
         let Some(old) = old.filter(|old| old.status() == Status::Suspect) else { return };
         self.suspects -= 1;
         if self.suspects == 0 {
@@ -369,7 +370,7 @@ impl NonAliveMembers {
         let Some(cold) = &mut self.cold else { return };
         let stage = timeouts.get(old.stage);
         if stage.expected as usize > old.accusers.len() {
-            cold.more_accusers.remove(&old.member);
+            cold.more_accusers.remove(&member);
         }
         if old.since() + stage.timeout > self.next_deadline {
             // The earliest timer belongs to another suspicion.
@@ -387,9 +388,9 @@ impl NonAliveMembers {
     }
 
     /// Returns the suspect with the earliest timer, if any.
-    pub(super) fn next_to_expire(&self) -> Option<NonAliveMember> {
-        let Reverse((_, member)) = self.cold.as_ref()?.timers.peek()?;
-        self.get(*member).copied()
+    pub(super) fn next_to_expire(&self) -> Option<(MemberId, NonAliveMember)> {
+        let &Reverse((_, member)) = self.cold.as_ref()?.timers.peek()?;
+        Some((member, *self.get(member)?))
     }
 
     /// Adds a deadline.
@@ -419,17 +420,16 @@ impl NonAliveMembers {
     /// records are scanned only a few times per suspicion.
     #[cold]
     fn start_timers(&mut self, timeouts: &Timeouts, now: Time) {
-        let suspect = self.records.iter().find(|record| record.status() == Status::Suspect);
-        let until = now + suspect.map_or(0, |record| timeouts.get(record.stage).min / 4);
+        let suspect = self.records.iter().find(|(_, record)| record.status() == Status::Suspect);
+        let until = now + suspect.map_or(0, |(_, record)| timeouts.get(record.stage).min / 4);
         let timers = &mut self.cold.get_or_insert_default().timers;
         let before = std::mem::replace(&mut self.horizon, NEVER);
-        for record in self.records.iter() {
-            match record.deadline(timeouts) {
-                Some(at) if at > until => self.horizon = self.horizon.min(at),
-                Some(at) if at >= before => timers.push(Reverse((at, record.member))),
-                _ => {}
-            }
-        }
+        self.records.iter().for_each(|(member, record)| match record.deadline(timeouts) {
+            Some(at) if at > until => self.horizon = self.horizon.min(at),
+            Some(at) if at >= before => timers.push(Reverse((at, MemberId(member)))),
+            _ => {}
+        });
+        timers.shrink_to(2 * timers.len() + 16);
         self.next_deadline = timers.peek().map_or(self.horizon, |first| first.0.0);
     }
 
@@ -472,7 +472,7 @@ mod tests {
             let limits = formulas::suspicion_limits(&config, members);
             let mut rng = RngKeys::new(seed).stream(0);
             let (mut non_alive, mut timeouts) = (NonAliveMembers::default(), Timeouts::default());
-            let first = timeouts.first_stage(limits);
+            let first = timeouts.first_stage(&config, members);
             let mut plain: Vec<Plain> = Vec::new();
             let (mut now, mut expired) = (Time::ZERO, 0);
             for _ in 0..6000 {
@@ -481,7 +481,7 @@ mod tests {
                 non_alive.advance_horizon(&timeouts, now);
                 while let Some(due) = plain.pop_if(|p| p.deadline <= now) {
                     assert_eq!(non_alive.next_deadline(), due.deadline);
-                    assert_eq!(non_alive.next_to_expire().map(|r| r.member), Some(due.member));
+                    assert_eq!(non_alive.next_to_expire().map(|r| r.0), Some(due.member));
                     non_alive.set_alive(&timeouts, due.member);
                     expired += 1;
                 }

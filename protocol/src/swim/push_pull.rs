@@ -5,6 +5,9 @@ use super::{
     DialPurpose, Env, Event, JoinInitiator, Node, Outbox, RngPurpose, Source, StreamAction,
     StreamError, StreamEvent, StreamKind, StreamMessage, Via, handlers::Origin, probe::Candidates,
 };
+
+/// How many members ahead a merge prefetches the node's records.
+const MERGE_PREFETCH_DISTANCE: usize = 8;
 use crate::{
     formulas,
     intern::LiveIds,
@@ -416,7 +419,11 @@ impl Node {
         // suspect message.
         let mut suspects = self.non_alive.suspected_members().into_iter();
         env.view.differences(theirs, &mut suspects, &mut differences);
-        for &(member, id) in &differences {
+        for (index, &(member, id)) in differences.iter().enumerate() {
+            if let Some(&(upcoming, _)) = differences.get(index + MERGE_PREFETCH_DISTANCE) {
+                self.non_alive.prefetch(upcoming);
+                self.queue.prefetch_member(upcoming);
+            }
             let state = env.world.interner.state(id);
             let claimed = match state.status {
                 Status::Alive => {
@@ -424,6 +431,7 @@ impl Node {
                     continue;
                 }
                 Status::Left => Status::Dead,
+                _ if self.ignores_accuser(member, self.me()) => continue,
                 Status::Dead | Status::Suspect => Status::Suspect,
             };
             let claim = env.world.interner.intern_accusation(member, claimed, state.incarnation);

@@ -6,10 +6,7 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::{
-    formulas::{self, SuspicionLimits},
-    time::Nanos,
-};
+use crate::{config::Config, formulas, time::Nanos};
 
 /// The index of a stage.
 #[derive(Clone, Copy, Debug)]
@@ -49,14 +46,18 @@ impl StageTimeout {
 #[derive(Debug, Default)]
 pub(super) struct Timeouts {
     stages: Vec<StageTimeout>,
-    first_stages: FxHashMap<SuspicionLimits, Stage>,
+    /// The initial stages, by the inputs of [`formulas::suspicion_limits`].
+    first_stages: FxHashMap<([u32; 4], Nanos), Stage>,
 }
 
 impl Timeouts {
-    /// Returns the initial stage for a suspicion with the given bounds.
-    pub fn first_stage(&mut self, limits: SuspicionLimits) -> Stage {
-        *self.first_stages.entry(limits).or_insert_with(|| {
-            let (first, expected) = (Stage(self.stages.len() as u32), limits.expected);
+    /// Returns the initial stage for a suspicion that starts with `n` known members.
+    pub fn first_stage(&mut self, config: &Config, n: u32) -> Stage {
+        let expected = formulas::expected_confirmations(config, n);
+        let counts = [n, expected, config.suspicion_mult, config.suspicion_max_timeout_mult];
+        *self.first_stages.entry((counts, config.probe_interval)).or_insert_with(|| {
+            let limits = formulas::suspicion_limits(config, n);
+            let first = Stage(self.stages.len() as u32);
             self.stages.extend((0..=expected).map(|confirmations| {
                 let timeout = match confirmations {
                     0 => limits.longest(),

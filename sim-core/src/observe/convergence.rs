@@ -12,6 +12,7 @@ use rustc_hash::FxHashSet;
 use wavetank_protocol::{
     Nanos, Time,
     member::{AttributesId, MemberId, MemberState, Status},
+    prefetch::prefetch_unaligned,
 };
 
 use super::changes::ChangeKind;
@@ -74,6 +75,12 @@ impl Convergence {
             self.members.resize(member.index() + 1, MemberTally::default());
         }
         &mut self.members[member.index()]
+    }
+
+    /// Prefetches a member's counts.
+    #[inline]
+    pub fn prefetch(&self, member: MemberId) {
+        prefetch_unaligned(&self.members, member.index());
     }
 
     /// Sets whether a member is active. When deactivating a member, the caller must also remove its

@@ -4,17 +4,36 @@
 use wavetank_protocol::{
     Time,
     member::{MemberId, MemberState, Status},
+    prefetch::prefetch,
     serf,
     swim::{Event, ProbeEnd, Via},
 };
 
 use super::{
     ChangeKind, ClusterRef, EntryIndex, MAX_OPEN_REFUTATIONS, MetricsCollector, Occurrence,
-    measures::MeasureSet, recipients::Ending,
+    heal::is_alive, measures::MeasureSet, recipients::Ending,
 };
 use crate::Slot;
 
 impl<M: MeasureSet> MetricsCollector<M> {
+    /// Prefetches the memory needed to handle these events from the node on a slot.
+    pub fn prefetch(&self, slot: Slot, events: &[Event], cluster: &ClusterRef<'_>) {
+        for event in events {
+            let Event::StateChanged { member, old, new, .. } = *event else { continue };
+            self.convergence.prefetch(member);
+            self.lists.prefetch(member);
+            let is_dead = new.status().is_dead_or_left();
+            if let Some(subject) = cluster.slot_of.get(member.index()) {
+                prefetch(cluster.hosts, subject.index(), 1 + usize::from(is_dead));
+            }
+            if is_dead != old.is_some_and(|old| old.status().is_dead_or_left()) {
+                for of in [&self.false_positives, &self.post_partition, &self.partition_deaths] {
+                    of.prefetch(member, slot, is_dead);
+                }
+            }
+        }
+    }
+
     /// Handles an event emitted by a node.
     pub fn on_event(&mut self, slot: Slot, event: Event, cluster: &ClusterRef<'_>) {
         let now = cluster.now;
@@ -249,7 +268,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
         // The previous process may have had the same incarnation. Its failed probes count only for
         // suspicions that predate the current process.
         let started = self.levels.processes.since(subject);
-        let began = (!is_excused).then(|| self.declarations.since(member, from).unwrap_or(now));
+        let may_be_false =
+            !is_excused && self.accusations.contains(member, new.incarnation, Time::ZERO);
+        let began = may_be_false.then(|| self.declarations.since(member, from).unwrap_or(now));
         let is_accused = |&began: &Time| {
             let accused_since = if began > started { started } else { Time::ZERO };
             self.accusations.contains(member, new.incarnation, accused_since)
@@ -332,7 +353,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             self.lists.record_changed(member, &self.convergence, now);
             self.check_convergence(now);
         }
-        if !self.heals.is_empty() {
+        if !self.heals.is_empty() && is_alive(old) != is_alive(new) {
             self.record_in_heals(observer, member, (old, new), cluster);
         }
         if self.open_changes.len() == 0 {
@@ -350,7 +371,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// Updates the partition heal measurements after an observer's record of a member changes.
-    #[cold]
+    #[inline(never)]
     fn record_in_heals(
         &mut self,
         observer: Slot,

@@ -66,7 +66,8 @@ impl Declarations {
         // Declarations about processes that are permanently down are never looked up.
         if runs || self.can_restart {
             if self.since.len() == MIN_DECLARATIONS {
-                self.older = std::mem::take(&mut self.since);
+                std::mem::swap(&mut self.older, &mut self.since);
+                self.since.clear();
             }
             self.since.insert((member, from), since);
         }

@@ -30,7 +30,8 @@ pub struct Heal {
     pub healed_at: Option<Time>,
 }
 
-fn is_alive(state: Option<MemberState>) -> bool {
+/// Returns whether a record exists and has the status alive.
+pub fn is_alive(state: Option<MemberState>) -> bool {
     state.is_some_and(|b| b.status == Status::Alive)
 }
 

@@ -8,16 +8,15 @@
 use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use super::{
-    ClusterRef, MAX_LISTED_NAMES, changes::Occurrence, process_table::ProcessTable,
-    slot_bits::SlotBits,
+    ClusterRef, MAX_LISTED_NAMES, by_member::ByMember, changes::Occurrence,
+    process_table::ProcessTable, slot_bits::SlotBits,
 };
 use crate::{Slot, metrics::Metric, outcome::Incident};
 
 /// The incidents for one metric.
 #[derive(Debug, Default)]
 pub struct Incidents {
-    /// Open incidents, indexed by member. Grows on demand.
-    open: Vec<Option<Box<OpenIncident>>>,
+    open: ByMember<OpenIncident>,
     worst: WorstIncidents,
 }
 
@@ -136,7 +135,18 @@ impl OpenIncident {
 impl Incidents {
     /// Creates a tracker that keeps at most `max` incidents.
     pub const fn new(max: usize) -> Self {
-        Self { open: Vec::new(), worst: WorstIncidents::new(max) }
+        Self { open: ByMember::new(), worst: WorstIncidents::new(max) }
+    }
+
+    /// Prefetches the memory needed to add an observer if `adds` is set, or else to remove it.
+    #[inline]
+    pub fn prefetch(&self, member: MemberId, observer: Slot, adds: bool) {
+        if let Some(incident) = self.open.prefetch(member) {
+            incident.observers.prefetch(observer);
+            if adds {
+                incident.all_observers.prefetch(observer);
+            }
+        }
     }
 
     /// Records that an observer now has an incorrect view of a member. Returns whether this opens a
@@ -148,13 +158,10 @@ impl Incidents {
         now: Time,
         slot_count: usize,
     ) -> bool {
-        if self.open.len() <= member.index() {
-            self.open.resize_with(member.index() + 1, || None);
-        }
-        let begins = self.open[member.index()].is_none();
-        let incident = self.open[member.index()].get_or_insert_with(|| {
+        let begins = !self.is_open(member);
+        let incident = self.open.get_or_insert_with(member, || {
             let (all_observers, observers) = (SlotBits::new(slot_count), SlotBits::new(slot_count));
-            Box::new(OpenIncident { from: now, all_observers, observers, held: 0, held_until: now })
+            OpenIncident { from: now, all_observers, observers, held: 0, held_until: now }
         });
         incident.count_held_time(now);
         incident.all_observers.insert(observer);
@@ -165,7 +172,7 @@ impl Incidents {
     /// Records that an observer's view was corrected. Removing the last observer ends the incident.
     #[inline]
     pub fn remove_observer(&mut self, member: MemberId, observer: Slot, now: Time) {
-        let Some(Some(incident)) = self.open.get_mut(member.index()) else { return };
+        let Some(incident) = self.open.get_mut(member) else { return };
         incident.count_held_time(now);
         if incident.observers.remove(observer) && incident.observers.len() == 0 {
             self.close(member, now);
@@ -174,7 +181,7 @@ impl Incidents {
 
     /// Removes the observers for which `holds` returns `false` from a member's incident.
     pub fn retain_observers(&mut self, member: MemberId, now: Time, holds: impl Fn(Slot) -> bool) {
-        let Some(Some(incident)) = self.open.get(member.index()) else { return };
+        let Some(incident) = self.open.get(member) else { return };
         let given_up: Vec<Slot> =
             incident.observers.iter().filter(|&observer| !holds(observer)).collect();
         for observer in given_up {
@@ -184,7 +191,7 @@ impl Incidents {
 
     /// Ends a member's open incident.
     pub fn close(&mut self, member: MemberId, now: Time) {
-        if let Some(mut incident) = self.open.get_mut(member.index()).and_then(Option::take) {
+        if let Some(mut incident) = self.open.remove(member) {
             incident.count_held_time(now);
             self.keep(member, &incident, Some(now));
         }
@@ -192,21 +199,20 @@ impl Incidents {
 
     /// Removes a stopped observer from all open incidents.
     pub fn stopped(&mut self, observer: Slot, now: Time) {
-        for member in (0..self.open.len() as u32).map(MemberId) {
-            if self.has_observer(member, observer) {
-                self.remove_observer(member, observer, now);
-            }
+        let observed = self.open.iter_mut().filter(|(_, open)| open.observers.contains(observer));
+        for member in observed.map(|(member, _)| member).collect::<Vec<_>>() {
+            self.remove_observer(member, observer, now);
         }
     }
 
     /// Returns whether a member has an open incident.
     pub fn is_open(&self, member: MemberId) -> bool {
-        matches!(self.open.get(member.index()), Some(Some(_)))
+        self.open.get(member).is_some()
     }
 
     /// Returns whether an observer is part of a member's open incident.
     pub fn has_observer(&self, member: MemberId, observer: Slot) -> bool {
-        matches!(self.open.get(member.index()), Some(Some(open)) if open.observers.contains(observer))
+        self.open.get(member).is_some_and(|open| open.observers.contains(observer))
     }
 
     fn keep(&mut self, member: MemberId, incident: &OpenIncident, until: Option<Time>) {
@@ -228,18 +234,15 @@ impl Incidents {
         is_wanted: impl Fn(MemberId) -> bool,
     ) -> (Vec<RawIncident>, u64) {
         self.worst = WorstIncidents::new(self.worst.max);
-        for (member, incident) in (0..).map(MemberId).zip(&mut self.open) {
-            incident.take_if(|_| !is_wanted(member));
-        }
+        self.open.retain(|member, _| is_wanted(member));
         self.finish(end)
     }
 
     /// Returns all retained incidents and the number omitted.
     pub fn finish(&mut self, end: Time) -> (Vec<RawIncident>, u64) {
-        for (member, incident) in (0..).map(MemberId).zip(std::mem::take(&mut self.open)) {
-            let Some(mut incident) = incident else { continue };
+        for (member, incident) in std::mem::take(&mut self.open).iter_mut() {
             incident.count_held_time(end);
-            self.keep(member, &incident, None);
+            self.keep(member, incident, None);
         }
         (self.worst.finish(), self.worst.dropped)
     }

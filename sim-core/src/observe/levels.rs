@@ -48,6 +48,12 @@ impl SlotLevels {
         self.slots[slot.index()].1
     }
 
+    /// Prefetches a slot's level.
+    #[inline]
+    pub fn prefetch(&self, slot: Slot) {
+        prefetch(&self.slots, slot.index(), 1);
+    }
+
     /// Returns the sum of all current levels.
     pub fn sum(&self) -> u64 {
         self.sum
@@ -213,7 +219,7 @@ impl Levels {
     /// Hints that the queue of a slot will change soon.
     #[inline]
     pub fn prefetch(&self, slot: Slot) {
-        prefetch(&self.queues.slots, slot.index(), 1);
+        self.queues.prefetch(slot);
     }
 
     /// Returns the total number of queued broadcasts across all nodes.

@@ -8,7 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
-use wavetank_protocol::{NEVER, Nanos, Time, config::RejectReason, member::MemberId};
+use wavetank_protocol::{
+    NEVER, Nanos, Time, config::RejectReason, member::MemberId, prefetch::prefetch,
+};
 
 use super::{
     ClusterRef,
@@ -155,6 +157,12 @@ impl ListChecks {
         } else if self.hidden.get_mut(&member).is_some_and(|o| o.remove(observer) && o.len() == 0) {
             self.hidden.remove(&member);
         }
+    }
+
+    /// Prefetches a member's clock.
+    #[inline]
+    pub fn prefetch(&self, member: MemberId) {
+        prefetch(&self.clocks, member.index(), 1);
     }
 
     /// Starts or stops a member's clock after a change to a record of it.

@@ -4,6 +4,7 @@
 //! data that the metrics need and builds the [`crate::outcome::Outcome`] at the end. It only
 //! observes the simulation.
 
+pub(crate) mod by_member;
 mod changes;
 mod convergence;
 pub(crate) mod coverage;
@@ -832,7 +833,9 @@ impl<M: MeasureSet> MetricsCollector<M> {
     }
 
     /// Pops a timeline event whose changes have all reached every live, reachable node.
+    #[inline]
     pub fn pop_known_entry(&mut self) -> Option<EntryIndex> {
+        self.newly_known.last()?;
         let is_done = |&entry: &EntryIndex| self.open_changes.count_of_entry(entry) == 0;
         let index = self.newly_known.iter().rposition(is_done).filter(|_| !self.is_running_task)?;
         Some(self.newly_known.remove(index))

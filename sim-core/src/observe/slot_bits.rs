@@ -4,6 +4,7 @@
 //! million is never reached, the set should not keep a million bits until the end of the run.
 
 use fixedbitset::FixedBitSet;
+use wavetank_protocol::prefetch::prefetch;
 
 use crate::Slot;
 
@@ -48,6 +49,12 @@ impl SlotBits {
         } else {
             self.bits.contains(slot.index())
         }
+    }
+
+    /// Prefetches a slot's bit.
+    #[inline]
+    pub fn prefetch(&self, slot: Slot) {
+        prefetch(self.bits.as_slice(), slot.index() / usize::BITS as usize, 1);
     }
 
     /// Keeps only the slots for which `keep` returns `true`.

@@ -40,6 +40,8 @@ const RECORD_PREFETCH_DISTANCE: usize = 5;
 const MAX_CACHED_HOSTS: usize = 2000;
 /// Average number of queued broadcasts per node above which queues count as long.
 const LONG_QUEUE: u64 = 8;
+/// The typical size of a full gossip packet in the arena.
+const FULL_PACKET_WORDS: usize = 40;
 
 impl Pool<'_> {
     /// Pops the next event before `until` from the queue or the probe timeout FIFO.
@@ -163,8 +165,12 @@ impl Pool<'_> {
             prefetch(&self.nodes, slot.index(), usize::MAX);
             self.kernel.metrics.levels.prefetch(slot);
             self.views.prefetch(slot);
+            self.prefetch_delegate(slot, usize::MAX);
         }
-        for slot in queue.coming_soon(0).map(slot_of) {
+        for payload in queue.coming_soon(0) {
+            let slot = slot_of(payload);
+            self.kernel.arena.prefetch(block_of(payload), FULL_PACKET_WORDS);
+            self.prefetch_delegate_pointees(slot);
             if let Some(Some(node)) = self.nodes.get(slot.index()) {
                 node.prefetch_pointees();
             }
@@ -190,7 +196,7 @@ impl Pool<'_> {
         let slot = Endpoint::from_payload(payload).slot();
         prefetch(&self.kernel.hosts, slot.index(), 1);
         if class == Class::Arrival {
-            self.kernel.arena.prefetch(block_of(payload));
+            self.kernel.arena.prefetch(block_of(payload), 1);
             self.views.prefetch(slot);
         }
     }
@@ -199,7 +205,7 @@ impl Pool<'_> {
     fn prefetch_node(&self, slot: Slot) {
         prefetch(&self.kernel.hosts[slot.index()..], 0, 2);
         Node::prefetch(&self.nodes, slot.index());
-        self.prefetch_delegate(slot);
+        self.prefetch_delegate(slot, 4);
     }
 }
 

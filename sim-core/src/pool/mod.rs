@@ -48,6 +48,7 @@ use wavetank_protocol::{
     member::{AddressId, AttributesId, MemberId},
     message::{Envelope, Message},
     order::Permutation,
+    prefetch,
     serf::{
         Status,
         event::MemberEvent,
@@ -223,6 +224,9 @@ impl Pool<'_> {
                 self.sample_delegates(event.time);
             }
             if event.time >= self.next_compaction {
+                let running =
+                    Slot::all(self.nodes.len()).filter(|s| self.nodes[s.index()].is_some());
+                self.views.adapt(self.kernel.metrics.levels.queued(), running);
                 self.views.compact(Some(&self.world.interner));
                 self.kernel.delegates.compact();
                 self.next_compaction = event.time + COMPACTION_INTERVAL;
@@ -269,6 +273,7 @@ impl Pool<'_> {
     }
 
     /// Reports the timeline events whose change has just reached all nodes.
+    #[inline]
     pub(crate) fn release_waiting_entries(&mut self) {
         while let Some(entry) = self.kernel.metrics.pop_known_entry() {
             self.notify(Notice::Known(entry));
@@ -381,10 +386,14 @@ impl Pool<'_> {
     /// Handles the events that a node emitted during its call.
     fn handle_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.pending_events);
-        for event in events.drain(..) {
-            emit!(self, slot, watch::Event::Swim(&event));
-            self.handle_event(slot, event);
+        for batch in events.chunks(prefetch::BATCH) {
+            self.kernel.metrics.prefetch(slot, batch, &cluster_ref!(self));
+            for event in batch {
+                emit!(self, slot, watch::Event::Swim(event));
+                self.handle_event(slot, *event);
+            }
         }
+        events.clear();
         // Handling an event may have called another node, whose events were handled at that point.
         if self.kernel.pending_events.is_empty() {
             self.kernel.pending_events = events;

@@ -3,10 +3,11 @@
 use wavetank_protocol::{
     member::{AddressId, Interner, MemberId, MemberStateId},
     order::MemberOrder,
+    prefetch::prefetch,
     view::{PushPullStateId, View},
 };
 
-use super::{UNKNOWN, Views, each_column};
+use super::{TILE_COLUMNS, UNKNOWN, Views, each_column};
 use crate::Slot;
 
 /// The view of the node on `slot`, backed by the shared [`Views`].
@@ -20,6 +21,17 @@ impl View for NodeView<'_> {
     #[inline]
     fn get(&self, member: MemberId) -> Option<MemberStateId> {
         self.views.get(self.slot, member)
+    }
+
+    #[inline]
+    fn prefetch(&self, member: MemberId) {
+        let views = &*self.views;
+        if let Some(table) = views.private_table(self.slot) {
+            return table.prefetch(member);
+        }
+        let column = views.baseline(member).first_column;
+        prefetch(&views.columns, column as usize, 1);
+        prefetch(views.row(self.slot), (column / TILE_COLUMNS) as usize, 1);
     }
 
     /// Skips the lookup while address IDs equal member IDs, which saves one cache miss per gossip
@@ -70,13 +82,15 @@ impl View for NodeView<'_> {
         let first = out.len();
         let mut candidates = std::mem::take(&mut views.candidates);
         candidates.clear();
-        candidates.extend(also.map(|member| (member, true)));
         let theirs = &views.push_pull_states[theirs.0 as usize];
-        if theirs.private_table.is_some() || !views.has_row(slot) {
-            let all = (0..views.baseline.len() as u32).map(MemberId);
-            let differ = all.filter(|m| views.state_id_in(theirs, *m) != views.state_id(slot, *m));
-            candidates.extend(differ.map(|member| (member, false)));
-        } else {
+        let mut compare = |member, asked| {
+            let state = views.state_id_in(theirs, member);
+            if state != UNKNOWN && (asked || state != views.state_id(slot, member)) {
+                out.push((member, state));
+            }
+        };
+        let has_rows = theirs.private_table.is_none() && views.has_row(slot);
+        if has_rows {
             candidates.extend(theirs.exceptions.iter().map(|(member, _)| (*member, false)));
             for (t, (tile, word)) in views.tiles.iter().zip(views.row(slot)).enumerate() {
                 let their_word = theirs.row.get(t).copied().unwrap_or(0);
@@ -85,14 +99,21 @@ impl View for NodeView<'_> {
                 });
             }
         }
-        // A member's entry from `also` sorts first, so that `dedup` keeps it.
-        candidates.sort_unstable_by_key(|&(member, asked)| (member, !asked));
-        candidates.dedup_by_key(|c| c.0);
-        out.extend(candidates.iter().filter_map(|&(member, asked)| {
-            let state = views.state_id_in(theirs, member);
-            let is_wanted = state != UNKNOWN && (asked || state != views.state_id(slot, member));
-            is_wanted.then_some((member, state))
-        }));
+        // Comparing all members is faster than sorting a large fraction of them.
+        if has_rows && candidates.len() <= views.baseline.len() / 4 {
+            candidates.extend(also.map(|member| (member, true)));
+            // A member's entry from `also` sorts first, so that `dedup` keeps it.
+            candidates.sort_unstable_by_key(|&(member, asked)| (member, !asked));
+            candidates.dedup_by_key(|c| c.0);
+            for &(member, asked) in &candidates {
+                compare(member, asked);
+            }
+        } else {
+            let mut also = also.peekable();
+            for member in (0..views.baseline.len() as u32).map(MemberId) {
+                compare(member, also.next_if_eq(&member).is_some());
+            }
+        }
         theirs.order.sort_by_position(&mut out[first..], |(m, _)| *m);
         views.candidates = candidates;
     }

@@ -97,8 +97,9 @@ impl Views {
         order: &MemberOrder,
     ) -> PushPullStateId {
         let id = self.reserve_state();
+        let private_table = self.private_table(slot).cloned();
         let state = &mut self.push_pull_states[id as usize];
-        state.private_table = self.private_tables.get(&slot).map(|own| own.table.clone());
+        state.private_table = private_table;
         if state.private_table.is_none() {
             let row = &self.words[slot.index() * self.tiles_per_row..];
             state.row.extend(self.tiles.iter().zip(row).map(|(tile, word)| word & tile.live));
@@ -122,6 +123,7 @@ impl Views {
     }
 
     /// Returns a member's state in a snapshot.
+    #[inline]
     pub(super) fn state_id_in(&self, state: &PushPullState, member: MemberId) -> MemberStateId {
         if let Some(table) = &state.private_table {
             return table.get(member).unwrap_or(UNKNOWN);

@@ -66,7 +66,7 @@ fn views_agree_with_tables() {
         let mut runs = vec![false; slots as usize];
         if rng.below(2) == 0 {
             let holders: Vec<Slot> = (0..slots).map(Slot).collect();
-            let states: Vec<_> = (0..slots).map(MemberStateId).collect();
+            let states: Vec<_> = (0..slots).map(MemberStateId::nth).collect();
             for views in &mut stores.views {
                 views.converge(states.clone(), &holders, Some(&interner));
             }
@@ -99,7 +99,7 @@ fn views_agree_with_tables() {
                 }
                 12..24 if !lists.is_empty() => {
                     let which = rng.below(lists.len() as u32) as usize;
-                    let asked = [MemberId(1), MemberId(slots / 2)];
+                    let asked = [MemberId(1), MemberId(slots / 2 + 1)];
                     let told = stores.each(slot, |i, view| {
                         let mut told = Vec::new();
                         view.differences(lists[which][i], &mut asked.into_iter(), &mut told);
@@ -120,6 +120,13 @@ fn views_agree_with_tables() {
                     }
                 }
                 24..30 => stores.views.iter_mut().for_each(|views| views.compact(Some(&interner))),
+                30 => {
+                    // Switch to private tables for about a quarter of the steps.
+                    let queued = if rng.below(4) == 0 { u64::MAX } else { 0 };
+                    let running = || Slot::all(runs.len()).filter(|slot| runs[slot.index()]);
+                    stores.views.iter_mut().for_each(|views| views.adapt(queued, running()));
+                    assert_eq!(stores.views[0].is_expanded(), queued > 0);
+                }
                 _ => {
                     let state = MemberStateId(member.0 + 1000 * (1 + rng.below(states_per_member)));
                     stores.each(slot, |_, view| view.set(member, state));

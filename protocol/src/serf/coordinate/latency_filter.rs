@@ -3,13 +3,13 @@
 //!
 //! The number of filters is quadratic in the cluster size, and every probe reads one that is not in
 //! the CPU cache. Clusters of up to [`MAX_MATRIX_MEMBERS`] members use a single matrix, backed by
-//! huge pages to avoid TLB misses. In larger clusters, a node probes only a few of the members
-//! during a run, so each node uses a hash table instead.
+//! huge pages to avoid TLB misses. In a larger cluster or a short run, a node probes only a few of
+//! the members, so each node uses a hash table instead.
 
 use crate::{
     member::MemberId,
     prefetch::{advise_huge_pages, prefetch},
-    table::{Table, TableRecord},
+    table::{Table, TableValue},
 };
 
 /// Largest cluster that uses the matrix, which takes 400 MB at this size.
@@ -22,21 +22,18 @@ const RTT_MASK: u64 = (1 << RTT_BITS) - 1;
 /// lowest bits. An RTT of `n` nanoseconds is stored as `n + 1`, and 0 means no sample.
 type PackedRtts = u128;
 
-/// An entry in a node's hash table.
+/// A value in a node's hash table.
 #[derive(Clone, Copy, Debug)]
 #[repr(C, packed(4))]
-struct MemberRtts {
-    member: u32,
-    rtts: PackedRtts,
-}
+struct MemberRtts(PackedRtts);
 
-impl TableRecord for MemberRtts {
-    const VACANT: Self = Self { member: u32::MAX, rtts: 0 };
-    const MAX_SLOTS_PER_RECORD: usize = 2;
+impl TableValue for MemberRtts {
+    const VACANT: Self = Self(0);
+    const MAX_SLOTS_PER_VALUE: usize = 2;
 
     #[inline]
-    fn key(&self) -> u32 {
-        self.member
+    fn is_vacant(&self) -> bool {
+        self.0 == 0
     }
 }
 
@@ -51,13 +48,18 @@ pub(super) struct LatencyFilters {
     tables: Vec<Table<MemberRtts>>,
 }
 
+/// Returns whether the matrix suits a run in which each node probes `probed` of the `members`.
+pub fn suits_matrix(members: u64, probed: u64) -> bool {
+    members <= u64::from(MAX_MATRIX_MEMBERS).min(probed.saturating_mul(16))
+}
+
 /// Returns the bytes used by a node that has probed `probed` of the cluster's `members`.
 pub(super) fn memory(members: u64, probed: u64) -> u64 {
-    if members <= u64::from(MAX_MATRIX_MEMBERS) {
+    if suits_matrix(members, probed) {
         members * size_of::<PackedRtts>() as u64
     } else {
         // On average a third of a table is vacant.
-        probed * size_of::<MemberRtts>() as u64 * 3 / 2
+        probed * size_of::<(u32, MemberRtts)>() as u64 * 3 / 2
     }
 }
 
@@ -74,9 +76,9 @@ fn push(rtts: &mut PackedRtts, nanoseconds: u64) -> u64 {
 }
 
 impl LatencyFilters {
-    /// Creates empty filters for a cluster of `members` members.
+    /// Creates empty filters with a matrix for the first `members` members.
     pub(super) fn new(members: u32) -> Self {
-        let matrix_members = if members > MAX_MATRIX_MEMBERS { 0 } else { members as usize };
+        let matrix_members = members as usize;
         let matrix = vec![0; matrix_members * matrix_members];
         advise_huge_pages(&matrix);
         Self { matrix_members, matrix, tables: Vec::new() }
@@ -108,9 +110,9 @@ impl LatencyFilters {
         if self.tables.len() <= slot {
             self.tables.resize_with(slot + 1, Table::default);
         }
-        let mut rtts = self.tables[slot].get(member.0).map_or(0, |entry| entry.rtts);
+        let mut rtts = self.tables[slot].get(member.0).map_or(0, |entry| entry.0);
         let median = push(&mut rtts, nanoseconds);
-        self.tables[slot].insert(MemberRtts { member: member.0, rtts });
+        self.tables[slot].insert(member.0, MemberRtts(rtts));
         median
     }
 

@@ -11,6 +11,7 @@ mod lanes;
 mod latency_filter;
 mod store;
 
+pub use latency_filter::suits_matrix;
 pub use store::{CoordinateRef, CoordinateStore};
 
 use crate::rng::Rng;

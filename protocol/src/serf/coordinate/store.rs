@@ -122,8 +122,9 @@ const fn pack_payload(slot: u32, version: u32) -> AckPayload {
 }
 
 impl CoordinateStore {
-    /// Creates an empty store for a cluster of `members` members. With `is_immediate`, updates are
-    /// not deferred and [`Self::update`] returns their results.
+    /// Creates an empty store with a latency matrix for the first `members` members (see
+    /// [`super::suits_matrix`]). With `is_immediate`, updates are not deferred and [`Self::update`]
+    /// returns their results.
     pub fn new(keys: RngKeys, members: u32, is_immediate: bool) -> Self {
         Self {
             keys,

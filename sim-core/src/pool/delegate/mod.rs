@@ -142,11 +142,22 @@ impl Pool<'_> {
         }
     }
 
-    /// Hints that the delegate on a slot will be called soon.
+    /// Prefetches the first `lines` cache lines of the delegate on a slot.
     #[inline]
-    pub(crate) fn prefetch_delegate(&self, slot: Slot) {
+    pub(crate) fn prefetch_delegate(&self, slot: Slot, lines: usize) {
         if let Delegate::Serf(serf) = self.delegate(slot) {
-            prefetch(std::slice::from_ref(&**serf), 0, 4);
+            prefetch(std::slice::from_ref(&**serf), 0, lines);
+        }
+    }
+
+    /// Prefetches the queues of the delegate on a slot, and their measurements.
+    #[inline]
+    pub(crate) fn prefetch_delegate_pointees(&self, slot: Slot) {
+        if let Delegate::Serf(serf) = self.delegate(slot)
+            && let Some(measures) = &self.kernel.metrics.delegates.serf
+        {
+            serf.queues().prefetch();
+            measures.periodic.prefetch(slot);
         }
     }
 

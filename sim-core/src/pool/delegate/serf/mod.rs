@@ -10,14 +10,16 @@ use std::collections::BTreeMap;
 
 use rand_chacha::ChaCha12Rng;
 use rustc_hash::FxHashMap;
+use wavetank_applications::Config;
 use wavetank_protocol::{
     Nanos, Time,
     member::{AddressId, Attributes, AttributesId, MemberId},
     message::AckPayload,
+    prefetch,
     rng::{Rng, RngKeys, chacha},
     serf::{
         Agent, Event, SavedSnapshot, Serf, SerfOutbox, SerfState, Status,
-        coordinate::{Coordinate, CoordinateRef, CoordinateStore},
+        coordinate::{Coordinate, CoordinateRef, CoordinateStore, suits_matrix},
         event::QueueName,
         members::{MemberSummary, Record},
         payloads::{PayloadTable, Tags},
@@ -65,7 +67,10 @@ impl Stores {
         let with_serf = plan.cluster.configs.iter().any(|config| config.serf.is_some());
         let slots = if with_serf { plan.cluster.slots() } else { 0 };
         let coordinates = if plan.cluster.coordinates {
-            CoordinateStore::new(keys, slots, is_watched)
+            let probes = |config: &Config| plan.duration.checked_div(config.probe_interval);
+            let probed = plan.cluster.configs.iter().filter_map(probes).max().unwrap_or(0);
+            let in_matrix = if suits_matrix(slots.into(), probed) { slots } else { 0 };
+            CoordinateStore::new(keys, in_matrix, is_watched)
         } else {
             CoordinateStore::disabled(keys)
         };
@@ -394,19 +399,25 @@ impl Pool<'_> {
     /// Passes a node's emitted events to the watcher, the digest and the metrics, and acts on them.
     fn handle_serf_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.serf.pending_events);
-        for event in events.drain(..) {
-            emit!(self, slot, watch::Event::Serf(SerfStep::Event(&event)));
-            if matches!(event, Event::Coordinate { .. }) {
-                self.report_coordinate(slot);
+        for batch in events.chunks(prefetch::BATCH) {
+            if let Some(measures) = &self.kernel.metrics.delegates.serf {
+                measures.prefetch(slot, batch);
             }
-            if let Some((kind, a, b)) = digest::words(&event) {
-                self.kernel.record_effect(slot, EffectKind::Serf, kind << 56 ^ a, b);
+            for event in batch {
+                emit!(self, slot, watch::Event::Serf(SerfStep::Event(event)));
+                if matches!(event, Event::Coordinate { .. }) {
+                    self.report_coordinate(slot);
+                }
+                if let Some((kind, a, b)) = digest::words(event) {
+                    self.kernel.record_effect(slot, EffectKind::Serf, kind << 56 ^ a, b);
+                }
+                let cluster = cluster_ref!(self);
+                self.kernel.metrics.on_serf_event(slot, event, &cluster);
+                self.act_on_event(slot, *event);
+                self.release_waiting_entries();
             }
-            let cluster = cluster_ref!(self);
-            self.kernel.metrics.on_serf_event(slot, &event, &cluster);
-            self.act_on_event(slot, event);
-            self.release_waiting_entries();
         }
+        events.clear();
         if self.kernel.delegates.serf.pending_events.is_empty() {
             self.kernel.delegates.serf.pending_events = events;
         }

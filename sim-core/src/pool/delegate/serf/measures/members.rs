@@ -1,14 +1,12 @@
 //! Tracks which Serf nodes consider each member failed or leaving.
 //!
-//! Each failed or leaving member uses one bit per slot. Other members use no memory.
-
-use std::collections::BTreeMap;
+//! Each failed or leaving member uses one bit per slot.
 
 use wavetank_protocol::{Time, member::MemberId, serf::Status};
 
 use crate::{
     Slot, metrics,
-    observe::{incidents::Incidents, slot_bits::SlotBits},
+    observe::{by_member::ByMember, incidents::Incidents, slot_bits::SlotBits},
     outcome::Sample,
 };
 
@@ -27,7 +25,7 @@ struct Failed {
 /// All members that some node considers failed or leaving.
 #[derive(Debug)]
 pub struct Members {
-    failed: BTreeMap<MemberId, Failed>,
+    failed: ByMember<Failed>,
     /// The most recent member to recover on all nodes, whether a flap was counted for it, and when
     /// the last node changed its status.
     last_recovered: Option<(MemberId, bool, Time)>,
@@ -57,7 +55,15 @@ impl Members {
     /// leaving state.
     pub const fn new(max_listed: usize) -> Self {
         let leaving = Incidents::new(max_listed);
-        Self { failed: BTreeMap::new(), last_recovered: None, leaving, samples: Vec::new() }
+        Self { failed: ByMember::new(), last_recovered: None, leaving, samples: Vec::new() }
+    }
+
+    /// Prefetches the memory that [`Self::change_status`] needs.
+    #[inline]
+    pub fn prefetch(&self, member: MemberId, slot: Slot) {
+        if let Some(failed) = self.failed.prefetch(member) {
+            failed.observers.prefetch(slot);
+        }
     }
 
     /// Records that a member's status changed from `old` to `new` on the node `observer` at `slot`.
@@ -72,7 +78,7 @@ impl Members {
     ) {
         match old {
             Status::Failed => {
-                if let Some(failed) = self.failed.get_mut(&member) {
+                if let Some(failed) = self.failed.get_mut(member) {
                     if new == Status::Alive
                         && let Some((since, _, occurrence)) = failed.reachable.take()
                     {
@@ -83,7 +89,7 @@ impl Members {
                     if failed.observers.len() == 0 {
                         self.samples.extend(failed.give_up(member, now));
                         self.last_recovered = Some((member, failed.has_flapped, now));
-                        self.failed.remove(&member);
+                        self.failed.remove(member);
                     }
                 }
             }
@@ -97,7 +103,7 @@ impl Members {
                     has_flapped: false,
                     reachable: None,
                 };
-                self.failed.entry(member).or_insert_with(newly_failed).observers.insert(slot);
+                self.failed.get_or_insert_with(member, newly_failed).observers.insert(slot);
             }
             Status::Leaving => _ = self.leaving.add_observer(member, slot, now, slot_count),
             Status::None | Status::Alive | Status::Left => {}
@@ -108,7 +114,7 @@ impl Members {
     /// whether this is the first flap since the member was first marked failed. May be called
     /// before or after [`Self::change_status`].
     pub fn flap(&mut self, member: MemberId, now: Time) -> bool {
-        match self.failed.get_mut(&member) {
+        match self.failed.get_mut(member) {
             Some(failed) => !std::mem::replace(&mut failed.has_flapped, true),
             None => self.last_recovered.take() != Some((member, true, now)),
         }
@@ -123,7 +129,7 @@ impl Members {
         now: Time,
         is_partitioned: impl Fn(Slot, Slot) -> bool,
     ) {
-        if let Some(failed) = self.failed.get_mut(&member) {
+        if let Some(failed) = self.failed.get_mut(member) {
             let is_reachable =
                 failed.observers.iter().any(|observer| !is_partitioned(observer, slot));
             failed.reachable = is_reachable.then(|| (now, slot, String::new()));
@@ -139,7 +145,7 @@ impl Members {
         now: Time,
         reach: impl Fn(Slot, MemberId) -> Option<Slot>,
     ) {
-        for (&member, failed) in &mut self.failed {
+        for (member, failed) in self.failed.iter_mut() {
             if let Some(slot) = failed.observers.iter().find_map(|observer| reach(observer, member))
             {
                 failed.reachable.get_or_insert_with(|| (now, slot, occurrence.to_owned()));
@@ -150,7 +156,7 @@ impl Members {
     /// Handles a reachability change. A member becomes unreachable if it is partitioned from every
     /// node that considers it failed.
     pub fn partitions_changed(&mut self, now: Time, is_partitioned: impl Fn(Slot, Slot) -> bool) {
-        for (&member, failed) in &mut self.failed {
+        for (member, failed) in self.failed.iter_mut() {
             if let Some((_, slot, _)) = failed.reachable
                 && failed.observers.iter().all(|observer| is_partitioned(observer, slot))
             {
@@ -161,7 +167,7 @@ impl Members {
 
     /// Records that a process stopped. Its view no longer counts, and it is no longer reachable.
     pub fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
-        self.failed.retain(|&other, failed| {
+        self.failed.retain(|other, failed| {
             failed.observers.remove(slot);
             if other == member || failed.observers.len() == 0 {
                 self.samples.extend(failed.give_up(other, now));
@@ -175,7 +181,7 @@ impl Members {
     /// again. A sample has no value if the member was reachable but no node marked it alive.
     pub fn finish(&mut self) -> Vec<Reconnection> {
         let mut all = std::mem::take(&mut self.samples);
-        for (&member, failed) in &mut self.failed {
+        for (member, failed) in self.failed.iter_mut() {
             if let Some((since, _, occurrence)) = failed.reachable.take() {
                 all.push((member, None, sample(occurrence, since, None)));
             }
@@ -229,7 +235,7 @@ mod tests {
         assert_eq!(all.len(), 1);
         assert_eq!((all[0].0, all[0].1, all[0].2.value), (M, Some(MemberId(1)), Some(30)));
         assert_eq!(all[0].2.occurrence, "split");
-        assert!(members.failed.is_empty());
+        assert!(members.failed.get(M).is_none());
     }
 
     #[test]

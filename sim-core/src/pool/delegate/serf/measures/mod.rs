@@ -91,7 +91,7 @@ pub struct SerfMeasures {
     pub(crate) spreads: Spreads<MessageKey>,
     queries: Queries,
     members: Members,
-    pub(super) periodic: PeriodicSamples,
+    pub(crate) periodic: PeriodicSamples,
 }
 
 impl SerfMeasures {
@@ -119,6 +119,15 @@ impl SerfMeasures {
     /// Returns whether a slot's group runs Serf.
     pub fn has_serf(&self, slot: Slot) -> bool {
         self.has_serf.get(slot.index()).copied().unwrap_or(false)
+    }
+
+    /// Prefetches the memory needed to measure these events from the Serf node on a slot.
+    pub fn prefetch(&self, slot: Slot, events: &[Event]) {
+        for event in events {
+            if let Event::Status { member, .. } = *event {
+                self.members.prefetch(member, slot);
+            }
+        }
     }
 
     /// Counts and measures an event from the Serf node on a slot.
@@ -280,6 +289,7 @@ impl MetricsCollector {
         serf.on_event(slot, event, &self.reachability, cluster);
         let has_complete = serf.spreads.has_complete();
         if let Event::Member { kind: MemberEvent::Failed, member, .. } = *event
+            && !self.called_leave.is_empty()
             && let subject = self.subject_slot(member, cluster.member_state(slot, member), cluster)
             && self.called_leave.contains(&(subject, member))
         {

@@ -4,6 +4,7 @@
 
 use wavetank_protocol::{
     Nanos, Time,
+    prefetch::prefetch_unaligned,
     serf::{coordinate::Coordinate, lamport::LTime},
 };
 
@@ -106,6 +107,13 @@ impl PeriodicSamples {
             coordinates: Vec::with_capacity(slots.min(MAX_COORDINATES)),
             errors: Vec::with_capacity(MAX_PAIRS),
         }
+    }
+
+    /// Prefetches the memory that [`Self::update`] reads.
+    #[inline]
+    pub fn prefetch(&self, slot: Slot) {
+        self.depths.iter().for_each(|depths| depths.prefetch(slot));
+        prefetch_unaligned(&self.clocks, slot.index());
     }
 
     /// Updates a node's queue depths (in `QueueName::ALL` order) and Lamport clocks.

@@ -7,6 +7,8 @@ use std::{collections::hash_map::Entry, hash::Hash, ops::Index};
 
 use rustc_hash::FxHashMap;
 
+use crate::prefetch::prefetch;
+
 /// A set of IDs.
 #[derive(Clone, Debug, Default)]
 pub struct IdSet(Vec<bool>);
@@ -139,6 +141,12 @@ impl<T: Clone + Eq + Hash> InternTable<T> {
                 *new.insert(id)
             }
         }
+    }
+
+    /// Prefetches the value with an ID, if there is one.
+    #[inline]
+    pub fn prefetch(&self, id: u32) {
+        prefetch(&self.values.values, id as usize, 1);
     }
 
     /// Frees all IDs that are not in `live`.

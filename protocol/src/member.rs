@@ -2,7 +2,7 @@
 //!
 //! A `MemberState` is one node's record of a member: status, incarnation and attributes. Most nodes
 //! in a cluster have identical states, so they store four-byte IDs instead of copies. The content
-//! of a suspect or dead message is a `MemberState` without attributes (`accusation` in
+//! of a suspect or dead message is a `MemberState` whose attributes are ignored (`accusation` in
 //! identifiers). The caller owns the interner, and all nodes in a simulation share it.
 
 use std::hash::{Hash, Hasher};
@@ -64,7 +64,8 @@ impl MemberStateId {
 
     /// Returns the ID of the state that differs from this one only in its status.
     #[inline]
-    const fn with_status(self, status: Status) -> Self {
+    #[must_use]
+    pub const fn with_status(self, status: Status) -> Self {
         Self(self.0 & !3 | status as u32)
     }
 }
@@ -140,7 +141,8 @@ pub struct MemberState {
     pub status: Status,
     /// The member's incarnation number.
     pub incarnation: u32,
-    /// The member's attributes, or [`Interner::NO_ATTRIBUTES`] in a suspect or dead message.
+    /// The member's attributes. In a suspect or dead message, they are ignored and may be
+    /// [`Interner::NO_ATTRIBUTES`].
     pub attributes: AttributesId,
 }
 
@@ -298,6 +300,18 @@ impl Interner {
     pub fn state(&self, id: MemberStateId) -> MemberState {
         let (member, incarnation, attributes) = self.states[id.0 >> 2];
         MemberState { member, status: id.status(), incarnation, attributes }
+    }
+
+    /// Prefetches a member state.
+    #[inline]
+    pub fn prefetch_state(&self, id: MemberStateId) {
+        self.states.prefetch(id.0 >> 2);
+    }
+
+    /// Prefetches the attributes of a member state.
+    #[inline]
+    pub fn prefetch_attributes(&self, id: MemberStateId) {
+        self.attributes.prefetch(self.state(id).attributes.0);
     }
 
     /// Returns the attributes with the given ID, which must not be [`Interner::NO_ATTRIBUTES`].

@@ -4,6 +4,8 @@
 //! events ahead hides most of the latency, and huge pages reduce page table walks. Neither affects
 //! results.
 
+use std::ops::Range;
+
 /// The cache line size in bytes.
 const CACHE_LINE: usize = 64;
 
@@ -44,8 +46,11 @@ pub fn prefetch_end<T>(items: &[T], index: usize, lines: usize) {
 /// Prefetches all items.
 #[inline]
 pub fn prefetch_all<T>(items: &[T]) {
-    for offset in (0..size_of_val(items)).step_by(CACHE_LINE) {
-        hint(items.as_ptr().cast::<i8>().wrapping_add(offset));
+    let Range { start, end } = items.as_ptr_range();
+    let mut line = start.cast::<i8>().map_addr(|address| address & !(CACHE_LINE - 1));
+    while !items.is_empty() && line < end.cast() {
+        hint(line);
+        line = line.wrapping_add(CACHE_LINE);
     }
 }
 

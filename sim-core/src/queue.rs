@@ -321,12 +321,21 @@ impl Queue {
         Some((near.class(), near.payload))
     }
 
-    /// Returns the payloads of up to two events about `ahead` positions away, for prefetching: one
-    /// from the sorted list and one from the current window's FIFO.
+    /// Returns the next `N` events of the current window, for prefetching. Ignores those that were
+    /// pushed out of order.
     #[inline]
-    pub fn coming_soon(&self, ahead: usize) -> impl Iterator<Item = u64> {
-        let events = [self.sorted.get(self.next + ahead + 1), self.fifo.get(ahead)];
-        events.into_iter().flatten().map(|near| near.payload)
+    pub fn lookahead<const N: usize>(&self) -> [Option<Event>; N] {
+        let (mut in_sorted, mut in_fifo) = (self.next, 0);
+        std::array::from_fn(|_| {
+            let key = |near: Option<&NearEvent>| near.map_or(u64::MAX, |near| near.key);
+            let (sorted, fifo) = (self.sorted.get(in_sorted), self.fifo.get(in_fifo));
+            let is_fifo = key(fifo) < key(sorted);
+            in_fifo += usize::from(is_fifo);
+            in_sorted += usize::from(!is_fifo);
+            let near = std::hint::select_unpredictable(is_fifo, fifo, sorted)?;
+            let time = Time(self.window << self.window_bits | near.key >> TIE_BREAKER_BITS);
+            Some(Event { time, class: near.class(), payload: near.payload })
+        })
     }
 
     /// Returns whether the last popped event was the first in its window.

@@ -21,7 +21,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use smallvec::SmallVec;
+use smallvec::{SmallVec, smallvec};
 
 use super::{Broadcast, Budget, Cold, NOBODY, SortKey, UNIQUE};
 use crate::{
@@ -33,11 +33,12 @@ use crate::{
 /// Number of items in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
 
-/// The maximum number of bitmap words to prefetch. More would evict each other from the cache.
-const MAX_PREFETCHED_WORDS: usize = 512;
-/// The maximum number of length bitmaps, and of tiers, to prefetch. Nearly all reads hit the first
-/// few.
-const MAX_PREFETCHED_BITMAPS: usize = 3;
+/// The maximum number of words to prefetch per bitmap. More would evict each other from the cache.
+const MAX_PREFETCHED_WORDS: usize = 128;
+/// The maximum number of tiers to prefetch. Nearly all reads hit the first few.
+const MAX_PREFETCHED_TIERS: usize = 4;
+/// The number of new lengths and tiers for which a compacted log has room.
+const SPARE_BITMAPS: usize = 2;
 
 /// A bitmap, identified by the index of its first word in `Log::bitmaps`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -120,6 +121,27 @@ pub(super) struct Log {
     tiers: SmallVec<[Tier; 16]>,
 }
 
+/// Calls `visit` with each position that is set in both bitmaps, in ascending order.
+#[inline]
+fn for_each(queued: &[u64], bitmap: &[u64], mut visit: impl FnMut(usize)) {
+    for (word, (queued, items)) in queued.iter().zip(bitmap).enumerate() {
+        let mut items = queued & items;
+        while items != 0 {
+            visit(word * WORD + items.trailing_zeros() as usize);
+            items &= items - 1;
+        }
+    }
+}
+
+/// Keeps the first `len` items of a list, and inserts `vacant` items at the positions in `gap`.
+fn open_gap<T: Copy>(list: &mut Vec<T>, len: usize, gap: Range<usize>, vacant: T) {
+    list.truncate(len);
+    list.reserve_exact(gap.len());
+    list.resize(len + gap.len(), vacant);
+    list[gap.start..].rotate_right(gap.len());
+    list.shrink_to_fit();
+}
+
 impl Log {
     /// Creates a log from items that are sorted by ID and have distinct keys.
     pub fn new(items: &[Broadcast]) -> Self {
@@ -131,35 +153,44 @@ impl Log {
         log
     }
 
-    /// Compacts the log, leaving a gap of at least `room` positions where an item with ID `new_id`
+    /// Compacts the log, leaving a gap of about `room` positions where an item with ID `new_id`
     /// belongs.
     #[inline(never)]
     fn rewrite(&mut self, new_id: u32, room: usize) {
-        let capacity = round_capacity(self.len as usize + room);
-        let room = capacity - self.len as usize;
-        let mut positions = std::mem::take(&mut self.positions);
+        let (len, old_capacity) = (self.len as usize, self.entries.len());
+        // Keep the allocations if they are about the right size.
+        let is_close = (len + room * 3 / 4..=len + 2 * room).contains(&old_capacity);
+        let capacity = if is_close { old_capacity } else { round_capacity(len + room) };
+        let room = capacity - len;
+        let mut moved_to: SmallVec<[u32; 4096]> = smallvec![0; old_capacity];
+        let (mut count, mut before_gap) = (0, 0);
+        let Self { messages, entries, positions, bitmaps, .. } = self;
+        let old_words = old_capacity.div_ceil(WORD);
+        prefetch_all(messages);
         positions.clear();
-        let mut messages = vec![Message::user(0); capacity];
-        let mut entries = vec![Entry::default(); capacity];
-        let (mut moved_to, mut count, mut before_gap) = (vec![0; self.entries.len()], 0, 0);
-        self.for_each(QUEUED, |from| {
-            let entry = self.entries[from];
+        for_each(&bitmaps[..old_words], bitmaps, |from| {
+            let entry = entries[from];
             let to = if entry.id <= new_id { count } else { count + room };
-            (messages[to], entries[to], moved_to[from]) = (self.messages[from], entry, to as u32);
+            (messages[count], entries[count], moved_to[from]) = (messages[from], entry, to as u32);
             if entry.name != UNIQUE {
                 positions.insert(entry.name, to as u32);
             }
             before_gap += usize::from(entry.id <= new_id);
             count += 1;
         });
+        let gap = before_gap..before_gap + room;
+        open_gap(messages, len, gap.clone(), Message::user(0));
+        open_gap(entries, len, gap.clone(), Entry::default());
         let (mut by_len, mut tiers) = (self.by_len.clone(), self.tiers.clone());
         let bitmap_words = capacity.div_ceil(WORD);
-        let mut bitmaps = Vec::with_capacity(bitmap_words * (2 + by_len.len() + tiers.len()));
+        let mut bitmaps = Vec::with_capacity(round_capacity(
+            bitmap_words * (2 + by_len.len() + tiers.len() + SPARE_BITMAPS),
+        ));
         // Returns the new bitmap and the range of its nonempty words.
-        let mut copy = |bitmap| {
+        let mut copy = |bitmap: Bitmap| {
             let (first, mut words) = (bitmaps.len(), NO_WORDS);
             bitmaps.resize(first + bitmap_words, 0);
-            self.for_each(bitmap, |from| {
+            for_each(&self.bitmaps[..old_words], &self.bitmaps[bitmap.word(0)..], |from| {
                 let word = moved_to[from] / u64::BITS;
                 bitmaps[first + word as usize] |= 1 << (moved_to[from] % u64::BITS);
                 words = words.start.min(word)..word + 1;
@@ -177,20 +208,9 @@ impl Log {
             (tier.items, tier.words) = copy(tier.items);
         }
         let calls = self.calls.iter().filter(|(from, _)| self.contains(QUEUED, **from));
-        let calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
-        let (gap, len) = (before_gap..before_gap + room, self.len);
-        *self = Self {
-            messages,
-            entries,
-            calls,
-            gap,
-            len,
-            positions,
-            bitmaps,
-            slow_path,
-            by_len,
-            tiers,
-        };
+        self.calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
+        (self.gap, self.bitmaps, self.slow_path) = (gap, bitmaps, slow_path);
+        (self.by_len, self.tiers) = (by_len, tiers);
     }
 
     /// Number of words of each bitmap.
@@ -216,17 +236,6 @@ impl Log {
     #[inline]
     fn set(&mut self, bitmap: Bitmap, position: usize) {
         self.bitmaps[bitmap.word(position / WORD)] |= 1 << (position % WORD);
-    }
-
-    /// Calls `visit` with the position of each queued item in `bitmap`, in ascending order.
-    fn for_each(&self, bitmap: Bitmap, mut visit: impl FnMut(usize)) {
-        for word in 0..self.words() {
-            let mut items = self.bitmaps[QUEUED.word(word)] & self.bitmaps[bitmap.word(word)];
-            while items != 0 {
-                visit(word * WORD + items.trailing_zeros() as usize);
-                items &= items - 1;
-            }
-        }
     }
 
     /// Returns the number of queued items.
@@ -404,34 +413,46 @@ impl Log {
         self.positions.prefetch(name);
     }
 
+    /// Prefetches the end of a range of a bitmap's words.
+    #[inline]
+    fn prefetch_words(&self, bitmap: Bitmap, words: Range<usize>) {
+        let start = words.start.max(words.end.saturating_sub(MAX_PREFETCHED_WORDS));
+        prefetch_all(self.bitmaps.get(bitmap.word(start)..bitmap.word(words.end)).unwrap_or(&[]));
+    }
+
+    /// Prefetches one word of the bitmaps that do not belong to a tier.
+    #[inline]
+    fn prefetch_lengths(&self, word: usize) {
+        prefetch(&self.bitmaps, self.slow_path.word(word), 1);
+        self.by_len.iter().for_each(|(_, items)| prefetch(&self.bitmaps, items.word(word), 1));
+    }
+
     /// Prefetches the next item's slot and the bitmaps that track queued items.
     pub fn prefetch_for_insert(&self) {
-        prefetch_all(&self.bitmaps[..2 * self.words()]);
-        prefetch(&self.messages, self.gap.start, 1);
-        prefetch(&self.entries, self.gap.start, 1);
-        let first_tier = self.tiers.first().map(|tier| tier.items);
-        for items in self
-            .by_len
-            .iter()
-            .take(MAX_PREFETCHED_BITMAPS)
-            .map(|(_, items)| *items)
-            .chain(first_tier)
-        {
-            prefetch(&self.bitmaps, items.word(self.gap.start / WORD), 1);
+        let next = self.gap.start;
+        self.prefetch_words(QUEUED, 0..self.words());
+        self.prefetch_lengths(next / WORD);
+        if let Some(tier) = self.tiers.first() {
+            prefetch(&self.bitmaps, tier.items.word(next / WORD), 1);
+        }
+        for position in [next.saturating_sub(1), next + 7] {
+            prefetch(&self.messages, position, 1);
+            prefetch(&self.entries, position, 1);
         }
     }
 
-    /// Prefetches the bitmaps, up to a limit, and the newest messages in the first tiers.
+    /// Prefetches the first tiers and their newest messages.
     pub fn prefetch_for_fill(&self) {
-        prefetch_all(&self.bitmaps[..self.bitmaps.len().min(MAX_PREFETCHED_WORDS)]);
-        let mut before = u32::MAX;
-        let words = self.tiers.iter().map(|tier| tier.words.end).filter(|end| *end > 0);
-        for end in words
-            .filter(|end| std::mem::replace(&mut before, *end) != *end)
-            .take(MAX_PREFETCHED_BITMAPS)
-        {
-            let end = self.messages.len().min(end as usize * WORD);
-            prefetch_all(&self.messages[end.saturating_sub(WORD)..end]);
+        let mut before = usize::MAX;
+        let tiers = self.tiers.iter().filter(|tier| !tier.words.is_empty());
+        for Tier { items, words } in tiers.take(MAX_PREFETCHED_TIERS) {
+            let end = words.end as usize;
+            self.prefetch_words(*items, words.start as usize..end);
+            if std::mem::replace(&mut before, end) != end {
+                self.prefetch_lengths(end - 1);
+                let end = (end * WORD).min(self.gap.start.max((end - 1) * WORD));
+                prefetch_all(&self.messages[end.saturating_sub(WORD)..end]);
+            }
         }
     }
 

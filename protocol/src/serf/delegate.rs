@@ -78,10 +78,18 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
                     self.notify_ping_complete(target, after, payload);
                 }
             }
-            Event::StateChanged { .. }
-            | Event::UserMessage { .. }
-            | Event::Merged { .. }
-            | Event::Conflict { .. } => self.swim_events.push(event),
+            Event::StateChanged { member, old, new, .. } => {
+                if old.is_none_or(|old| old.status().is_dead_or_left())
+                    != new.status().is_dead_or_left()
+                {
+                    self.serf.members.failed.prefetch_position(member);
+                    self.inner.members().prefetch(member);
+                }
+                self.swim_events.push(event);
+            }
+            Event::UserMessage { .. } | Event::Merged { .. } | Event::Conflict { .. } => {
+                self.swim_events.push(event)
+            }
             Event::Joined { .. } | Event::LeaveReturned { .. } | Event::UpdateReturned { .. } => {
                 // Serf emits events of its own when its part of the join, leave or update is done.
                 self.swim_events.push(event);

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     member::{AttributesId, MemberId, MemberStateId, PORT},
     queue::Notify,
-    swim::{self, Via},
+    swim::{self, Includes, Via},
     time::{Nanos, Time},
     view::View,
 };
@@ -64,14 +64,16 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                 continue;
             };
             match (old.status().is_dead_or_left(), new.status().is_dead_or_left()) {
-                (false, true) => failed.prefetch_for_push(member),
+                (false, true) => {}
                 (true, false) => {
                     failed.prefetch_for_take(member, returned);
                     returned += 1;
                 }
                 _ => continue,
             }
-            self.env.out.members().prefetch(member);
+            if let Some(id) = self.env.out.members().get(member) {
+                self.env.world.delegates.part().records.prefetch(id);
+            }
         }
     }
 

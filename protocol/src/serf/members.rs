@@ -57,6 +57,12 @@ impl RecordInterner {
         Record { ltime, attributes, status }
     }
 
+    /// Prefetches the record with the given ID.
+    #[inline]
+    pub(super) fn prefetch(&self, id: MemberStateId) {
+        self.0.prefetch(id.0 >> STATUS_BITS);
+    }
+
     /// Returns a record's ID, assigning one if the record is new. `old` is the record that it
     /// replaces, if any.
     #[inline]
@@ -103,9 +109,9 @@ impl SwapRemoveList {
         &self.list
     }
 
-    /// Prefetches the memory needed to push a member.
+    /// Prefetches the memory needed to push a member, or to find it.
     #[inline]
-    pub(super) fn prefetch_for_push(&self, member: MemberId) {
+    pub(super) fn prefetch_position(&self, member: MemberId) {
         self.positions.prefetch(member.0);
         prefetch_unaligned(&self.list, self.list.len());
     }
@@ -208,12 +214,18 @@ impl MemberSummary {
 
     /// Updates counts and length for a record that changes from `old` to `new`.
     fn count_change(&mut self, interner: &Interner, member: MemberId, old: Record, new: Record) {
+        let is_resized =
+            old.ltime != new.ltime || old.status == Status::None || new.status == Status::None;
         for (record, sign) in [(old, -1), (new, 1)] {
             if record.status != Status::None {
                 let count = &mut self.counts[record.status as usize];
                 *count = count.wrapping_add_signed(sign);
-                let bytes = i64::from(len::status_entry(interner.name_len(member), record.ltime));
-                self.encoded_len = self.encoded_len.wrapping_add_signed(i64::from(sign) * bytes);
+                if is_resized {
+                    let bytes =
+                        i64::from(len::status_entry(interner.name_len(member), record.ltime));
+                    self.encoded_len =
+                        self.encoded_len.wrapping_add_signed(i64::from(sign) * bytes);
+                }
             }
         }
         self.id_bound = self.id_bound.max(member.0 + 1);

@@ -8,10 +8,14 @@ use super::{
 use crate::{
     member::{Interner, MemberId, MemberState, MemberStateId, Status},
     message::{Message, MessageKind},
-    prefetch::prefetch_all,
+    prefetch::{self, prefetch_all},
     queue::{BroadcastName, Notify},
+    time::Time,
     view::View,
 };
+
+/// How many timers after the due ones [`Node::prefetch_expiries`] covers. Many are stale.
+const LATER_TIMERS: usize = 4;
 
 /// The origin of an alive message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +36,10 @@ pub fn is_redundant(interner: &Interner, held: Option<MemberStateId>, message: M
     let kind = message.kind();
     match held {
         _ if kind == MessageKind::User => false,
-        // By far the most frequent case.
-        Some(held) if held == message.state_id() => kind == MessageKind::Alive,
+        // By far the most frequent case: the incarnation and attributes are equal.
+        Some(held) if held.with_status(message.state_id().status()) == message.state_id() => {
+            kind == MessageKind::Alive || held.status().is_dead_or_left()
+        }
         Some(held) => {
             let (record, claim) = (interner.state(held), interner.state(message.state_id()));
             if kind == MessageKind::Alive {
@@ -68,6 +74,53 @@ impl Node {
         prefetch_all(self.relayed_pings.as_slices().0);
     }
 
+    /// Prefetches the node's record of a member and the position of its broadcast.
+    #[inline]
+    pub(super) fn prefetch_member(&self, member: MemberId) {
+        self.non_alive.prefetch(member);
+        self.queue.prefetch_member(member);
+    }
+
+    /// Prefetches the ends of the broadcast queue and the first suspicion timers. `sends` is whether
+    /// the node's next input is expected to make it send packets. Reads the memory that
+    /// [`Self::prefetch_pointees`] fetches.
+    #[inline]
+    pub fn prefetch_lists(&self, sends: bool) {
+        self.queue.prefetch_for_push();
+        self.non_alive.prefetch_timers();
+        if sends {
+            self.queue.prefetch_for_fill();
+        }
+    }
+
+    /// Returns whether a wakeup at `now` makes the node gossip or probe.
+    #[inline]
+    pub fn sends_at(&self, now: Time) -> bool {
+        self.next_gossip_tick.min(self.next_probe_tick) <= now
+    }
+
+    /// Prefetches the memory for the suspicions that expire by `now`, and for the next timers, which
+    /// are checked afterward. Reads the memory that [`Self::prefetch_lists`] fetches.
+    #[inline]
+    pub fn prefetch_expiries(&self, view: &impl View, now: Time) {
+        if self.non_alive.next_deadline() > now {
+            return;
+        }
+        let mut later = 0;
+        for (at, member) in self.non_alive.timers().take(prefetch::BATCH) {
+            self.non_alive.prefetch(member);
+            if at <= now {
+                self.queue.prefetch_member(member);
+                view.prefetch(member);
+            } else {
+                later += 1;
+                if later == LATER_TIMERS {
+                    break;
+                }
+            }
+        }
+    }
+
     /// Handles a packet's messages: alive messages first, and each group in reverse order.
     ///
     /// Most messages have no effect. A first pass filters them out and prefetches the memory that
@@ -78,10 +131,6 @@ impl Node {
         env: &mut Env<'_, V, O>,
         messages: &[Message],
     ) {
-        for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
-            env.view.prefetch(env.world.interner.state(message.state_id()).member);
-        }
-        self.queue.prefetch_for_push();
         let mut news = std::mem::take(&mut env.world.scratch.news);
         news.clear();
         let interner = &env.world.interner;
@@ -99,8 +148,8 @@ impl Node {
                     if are_alive {
                         with_alive_news.insert(member);
                     }
-                    self.non_alive.prefetch(member);
-                    self.queue.prefetch_member(member);
+                    self.prefetch_member(member);
+                    interner.prefetch_attributes(message.state_id());
                 }
                 news.push(message);
             }
@@ -159,7 +208,7 @@ impl Node {
         let record = old_record.unwrap_or_else(|| self.insert_record(env, a));
         let address = |b: MemberState| env.world.interner.attributes(b.attributes).address;
         let mut is_reclaimed = false;
-        if address(a) != address(record) {
+        if a.attributes != record.attributes && address(a) != address(record) {
             is_reclaimed = record.status == Status::Left
                 || record.status == Status::Dead && self.may_reclaim(env, a.member);
             if !is_reclaimed {
@@ -350,13 +399,10 @@ impl Node {
         let (member, suspicion) =
             self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
         let since = suspicion.since();
-        self.queue.prefetch_for_push();
-        self.queue.prefetch_member(member);
         let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
-        let record = env.world.interner.state(env.view.get(member).expect("a suspect is known"));
+        let held = env.view.get(member).expect("a suspect is known");
         env.out.emit(Event::SuspicionExpired { member, confirmations, expected, since });
-        let claim = env.world.interner.intern_accusation(member, Status::Dead, record.incarnation);
-        self.dead_node(env, claim, self.me(), Via::Own);
+        self.dead_node(env, held.with_status(Status::Dead), self.me(), Via::Own);
     }
 
     /// Replaces a member's record and updates the total record length.

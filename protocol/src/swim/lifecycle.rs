@@ -176,9 +176,7 @@ impl Node {
         self.has_left = true;
         let me = self.me();
         if let Some(own) = env.view.get(me) {
-            let incarnation = env.world.interner.state(own).incarnation;
-            let claim = env.world.interner.intern_accusation(me, Status::Dead, incarnation);
-            self.dead_node(env, claim, me, Via::Own);
+            self.dead_node(env, own.with_status(Status::Dead), me, Via::Own);
         }
         self.wait_for_broadcast(env, LEAVE, timeout);
         if before_tick {

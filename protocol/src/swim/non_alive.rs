@@ -5,7 +5,7 @@
 //! network partition, every node has one for each member on the other side. Records of dead and
 //! left members remain until the probe cursor wraps and they are reaped.
 
-use std::{cmp::Reverse, collections::BinaryHeap};
+use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
@@ -130,9 +130,9 @@ pub(super) struct NonAliveMembers {
 struct ColdState {
     /// The reporters that did not fit in each suspect's record.
     more_accusers: FxHashMap<MemberId, SmallVec<[MemberId; 4]>>,
-    /// Suspicion deadlines. When a suspicion ends or is shortened, its stale timer stays in the
-    /// heap until it reaches the top.
-    timers: BinaryHeap<Reverse<(Time, MemberId)>>,
+    /// Suspicion deadlines, earliest first. When a suspicion ends or is shortened, its stale timer
+    /// stays until it reaches the front.
+    timers: VecDeque<(Time, MemberId)>,
 }
 
 impl Default for NonAliveMembers {
@@ -184,6 +184,21 @@ impl NonAliveMembers {
     #[inline]
     pub(super) fn prefetch_pointees(&self) {
         prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
+    }
+
+    /// Prefetches the first timers.
+    #[inline]
+    pub(super) fn prefetch_timers(&self) {
+        if let Some(cold) = &self.cold {
+            let timers = cold.timers.as_slices().0;
+            prefetch_all(&timers[..timers.len().min(8)]);
+        }
+    }
+
+    /// Returns the timers, earliest first. Some may be stale.
+    #[inline]
+    pub(super) fn timers(&self) -> impl Iterator<Item = (Time, MemberId)> {
+        self.cold.iter().flat_map(|cold| &cold.timers).copied()
     }
 
     /// Returns a member's record, or `None` if the member is alive or unknown.
@@ -261,10 +276,9 @@ impl NonAliveMembers {
 
     /// Returns a suspect whose deadline would be missed, if any. Used by audits.
     pub(super) fn suspect_without_timer(&self, timeouts: &Timeouts) -> Option<MemberId> {
-        let timers = || self.cold.iter().flat_map(|cold| &cold.timers).map(|timer| timer.0);
         let is_covered = |member, record: &NonAliveMember| {
             let has_timer =
-                || timers().any(|(at, of)| of == MemberId(member) && self.next_deadline <= at);
+                || self.timers().any(|(at, of)| of == MemberId(member) && self.next_deadline <= at);
             record.deadline(timeouts).is_none_or(|deadline| {
                 self.next_deadline <= self.horizon && self.horizon <= deadline || has_timer()
             })
@@ -376,20 +390,20 @@ impl NonAliveMembers {
             // The earliest timer belongs to another suspicion.
             return;
         }
-        while let Some(&Reverse((at, member))) = cold.timers.peek() {
+        while let Some(&(at, member)) = cold.timers.front() {
             let deadline = self.records.get(member.0).and_then(|record| record.deadline(timeouts));
             if deadline.is_some_and(|deadline| deadline <= at) {
                 self.next_deadline = at;
                 return;
             }
-            cold.timers.pop();
+            cold.timers.pop_front();
         }
         self.next_deadline = self.horizon;
     }
 
     /// Returns the suspect with the earliest timer, if any.
     pub(super) fn next_to_expire(&self) -> Option<(MemberId, NonAliveMember)> {
-        let &Reverse((_, member)) = self.cold.as_ref()?.timers.peek()?;
+        let &(_, member) = self.cold.as_ref()?.timers.front()?;
         Some((member, *self.get(member)?))
     }
 
@@ -401,7 +415,11 @@ impl NonAliveMembers {
         }
         let has_timers = self.next_deadline < self.horizon;
         if has_timers || deadline <= now {
-            self.cold.get_or_insert_default().timers.push(Reverse((deadline, member)));
+            let timers = &mut self.cold.get_or_insert_default().timers;
+            timers.insert(
+                timers.partition_point(|timer| *timer < (deadline, member)),
+                (deadline, member),
+            );
         } else {
             self.horizon = deadline;
         }
@@ -426,11 +444,12 @@ impl NonAliveMembers {
         let before = std::mem::replace(&mut self.horizon, NEVER);
         self.records.iter().for_each(|(member, record)| match record.deadline(timeouts) {
             Some(at) if at > until => self.horizon = self.horizon.min(at),
-            Some(at) if at >= before => timers.push(Reverse((at, MemberId(member)))),
+            Some(at) if at >= before => timers.push_back((at, MemberId(member))),
             _ => {}
         });
+        timers.make_contiguous().sort_unstable();
         timers.shrink_to(2 * timers.len() + 16);
-        self.next_deadline = timers.peek().map_or(self.horizon, |first| first.0.0);
+        self.next_deadline = timers.front().map_or(self.horizon, |first| first.0);
     }
 
     /// Removes the dead and left members that satisfy `is_due` and returns them in ascending order.
@@ -448,6 +467,8 @@ impl NonAliveMembers {
 
 #[cfg(test)]
 mod tests {
+    use std::cmp::Reverse;
+
     use super::*;
     use crate::{
         config::Config,

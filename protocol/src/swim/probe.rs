@@ -233,10 +233,7 @@ impl Node {
             self.send_with_piggyback(env, address, primary);
         } else {
             // Lifeguard's Buddy System: notify the suspect so that it can refute immediately.
-            let incarnation = env.world.interner.state(id).incarnation;
-            let accusation =
-                env.world.interner.intern_accusation(target, Status::Suspect, incarnation);
-            let messages = [Message::suspect(accusation, self.me())];
+            let messages = [Message::suspect(id.with_status(Status::Suspect), self.me())];
             let packet = OutgoingPacket::new(primary, &messages);
             self.send_packet(env, address, OutgoingPacket { crc: true, ..packet });
         }
@@ -376,7 +373,7 @@ impl Node {
         let incarnation = env.world.interner.state(state).incarnation;
         let delta =
             if expected_nacks > 0 { expected_nacks.saturating_sub(nacks) as i32 } else { 1 };
-        let accusation = env.world.interner.intern_accusation(target, Status::Suspect, incarnation);
+        let accusation = state.with_status(Status::Suspect);
         self.probe.phase = Phase::Idle;
         let after = env.now - self.probe.sent;
         env.out.emit(Event::Probed { target, end: ProbeEnd::Failed, after });

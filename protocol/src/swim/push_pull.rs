@@ -421,24 +421,21 @@ impl Node {
         env.view.differences(theirs, &mut suspects, &mut differences);
         for (index, &(member, id)) in differences.iter().enumerate() {
             if let Some(&(upcoming, _)) = differences.get(index + MERGE_PREFETCH_DISTANCE) {
-                self.non_alive.prefetch(upcoming);
-                self.queue.prefetch_member(upcoming);
+                self.prefetch_member(upcoming);
             }
-            let state = env.world.interner.state(id);
-            let claimed = match state.status {
-                Status::Alive => {
-                    self.alive_node(env, id, Origin::Received(Via::PushPull));
-                    continue;
+            match id.status() {
+                Status::Alive => self.alive_node(env, id, Origin::Received(Via::PushPull)),
+                Status::Left => {
+                    self.dead_node(env, id.with_status(Status::Dead), member, Via::PushPull);
                 }
-                Status::Left => Status::Dead,
-                _ if self.ignores_accuser(member, self.me()) => continue,
-                Status::Dead | Status::Suspect => Status::Suspect,
-            };
-            let claim = env.world.interner.intern_accusation(member, claimed, state.incarnation);
-            if claimed == Status::Dead {
-                self.dead_node(env, claim, member, Via::PushPull);
-            } else {
-                self.suspect_node(env, claim, self.me(), Via::PushPull);
+                Status::Dead | Status::Suspect => {
+                    self.suspect_node(
+                        env,
+                        id.with_status(Status::Suspect),
+                        self.me(),
+                        Via::PushPull,
+                    );
+                }
             }
         }
         env.world.scratch.differences = differences;

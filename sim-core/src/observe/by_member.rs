@@ -24,10 +24,10 @@ impl<T> ByMember<T> {
         self.0.get(member.index())?.as_deref()
     }
 
-    /// Prefetches and returns a member's value.
+    /// Prefetches a member's value.
     #[inline]
-    pub fn prefetch(&self, member: MemberId) -> Option<&T> {
-        self.get(member).inspect(|value| prefetch_all(std::slice::from_ref(*value)))
+    pub fn prefetch(&self, member: MemberId) {
+        prefetch_all(self.get(member).map_or(&[], std::slice::from_ref));
     }
 
     /// Returns a member's value mutably.

@@ -4,7 +4,6 @@
 use wavetank_protocol::{
     Time,
     member::{MemberId, MemberState, Status},
-    prefetch::prefetch,
     serf,
     swim::{Event, ProbeEnd, Via},
 };
@@ -16,22 +15,22 @@ use super::{
 use crate::Slot;
 
 impl<M: MeasureSet> MetricsCollector<M> {
-    /// Prefetches the memory needed to handle these events from the node on a slot.
-    pub fn prefetch(&self, slot: Slot, events: &[Event], cluster: &ClusterRef<'_>) {
-        for event in events {
-            let Event::StateChanged { member, old, new, .. } = *event else { continue };
-            self.convergence.prefetch(member);
-            self.lists.prefetch(member);
-            let is_dead = new.status().is_dead_or_left();
-            if let Some(subject) = cluster.slot_of.get(member.index()) {
-                prefetch(cluster.hosts, subject.index(), 1 + usize::from(is_dead));
-            }
-            if is_dead != old.is_some_and(|old| old.status().is_dead_or_left()) {
-                for of in [&self.false_positives, &self.post_partition, &self.partition_deaths] {
-                    of.prefetch(member, slot, is_dead);
-                }
-            }
-        }
+    /// Prefetches the memory needed to handle a change to a record of a member.
+    #[inline]
+    pub fn prefetch(&self, member: MemberId) {
+        self.convergence.prefetch(member);
+        self.lists.prefetch(member);
+    }
+
+    /// Returns whether a slot has a running process with this member's name.
+    #[inline]
+    fn runs(&self, slot: Slot, member: MemberId, cluster: &ClusterRef<'_>) -> bool {
+        let host = &cluster.hosts[slot.index()];
+        let runs = || host.is_running() && host.member() == member;
+        // The counts are in the CPU cache, and the host is not.
+        let is_active = !self.has_duplicate_names && self.convergence.is_active(member);
+        debug_assert!(!is_active || runs(), "an active member runs on its own slot");
+        is_active || runs()
     }
 
     /// Handles an event emitted by a node.
@@ -68,9 +67,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 self.counts.degraded_timeout += u64::from(confirmations < expected);
                 let since = self.suspected_since.remove(&(slot, member)).unwrap_or(since);
                 let from = cluster.member(slot);
-                let host = &cluster.hosts[cluster.slot_of[member.index()].index()];
-                let runs = host.is_running() && host.member() == member;
-                self.declarations.declared(member, from, since, runs);
+                let runs = self.runs(cluster.slot_of[member.index()], member, cluster);
+                self.declarations.push((member, from, since, runs));
                 self.ended_suspicion = Some((slot, member, since));
             }
             Event::SuspicionOverruled { member, since } => {
@@ -171,8 +169,8 @@ impl<M: MeasureSet> MetricsCollector<M> {
         // An observer with no previous record may have reaped a dead one.
         if !new.status.is_dead_or_left() && (was_dead_or_left || before.is_none()) {
             self.false_positives.remove_observer(member, slot, now);
-            self.post_partition.remove_observer(member, slot, now);
-            self.partition_deaths.remove_observer(member, slot, now);
+            self.post_partition.push((member, slot, now, None));
+            self.partition_deaths.push((member, slot, now, None));
             self.left_as_failed.remove_observer(member, slot, now);
             self.conflicts.remove_observer(member, slot, now);
         }
@@ -244,8 +242,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
             .take()
             .filter(|&(slot, whom, _)| (slot, whom) == (observer, member));
         let subject = self.subject_slot(member, Some(new), cluster);
-        let host = &cluster.hosts[subject.index()];
-        let runs = host.is_running() && host.member() == member;
+        let runs = self.runs(subject, member, cluster);
         let called_leave = self.called_leave.contains(&(subject, member));
         if !runs || called_leave {
             let delegate_judges = self.delegates.each().any(|m| m.decides_failures(observer));
@@ -267,21 +264,21 @@ impl<M: MeasureSet> MetricsCollector<M> {
             is_partitioned || partition_duration > 0 && 2 * partition_duration >= now - since;
         // The previous process may have had the same incarnation. Its failed probes count only for
         // suspicions that predate the current process.
-        let started = self.levels.processes.since(subject);
         let may_be_false =
             !is_excused && self.accusations.contains(member, new.incarnation, Time::ZERO);
-        let began = may_be_false.then(|| self.declarations.since(member, from).unwrap_or(now));
+        let began =
+            may_be_false.then(|| self.declarations.current().since(member, from).unwrap_or(now));
+        let started = || self.levels.processes.since(subject);
         let is_accused = |&began: &Time| {
-            let accused_since = if began > started { started } else { Time::ZERO };
+            let accused_since = if began > started() { started() } else { Time::ZERO };
             self.accusations.contains(member, new.incarnation, accused_since)
         };
         let Some(suspicion_began) = began.filter(is_accused) else {
             if is_partitioned {
-                let opens = self.partition_deaths.add_observer(member, observer, now, slots);
-                self.counts.partition_deaths += u64::from(opens);
+                self.partition_deaths.push((member, observer, now, Some(slots)));
             } else {
                 self.counts.post_partition += 1;
-                self.post_partition.add_observer(member, observer, now, slots);
+                self.post_partition.push((member, observer, now, Some(slots)));
             }
             return;
         };
@@ -291,7 +288,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let faulty = |slot| self.faults.had_fault_since(slot, suspicion_began);
         // A member that started after the suspicion began was down at some point, so it was not
         // healthy.
-        let healthy = !faulty(subject) && started < suspicion_began;
+        let healthy = !faulty(subject) && started() < suspicion_began;
         self.counts.false_positives_healthy += u64::from(healthy);
         self.counts.false_positives_unimpaired += u64::from(healthy && !faulty(observer));
     }
@@ -383,7 +380,10 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let slots =
             if self.has_duplicate_names { 0..cluster.hosts.len() as u32 } else { owner..owner + 1 };
         let mut any_healed = false;
-        for subject in slots.map(Slot).filter(|&slot| cluster.member(slot) == member) {
+        for subject in slots.map(Slot) {
+            if !self.runs(subject, member, cluster) && cluster.member(subject) != member {
+                continue;
+            }
             for heal in &mut self.heals {
                 heal.record(observer, subject, old, new, &self.reachability, cluster.now);
                 any_healed |= heal.healed_at.is_some();

@@ -4,6 +4,7 @@
 use rustc_hash::FxHashMap;
 use wavetank_protocol::{Time, member::MemberId};
 
+use super::deferred::Deferrable;
 use crate::{Slot, plan::Plan};
 
 /// Tracks when each slot's process was paused, slow or running on a drifting clock.
@@ -59,10 +60,20 @@ impl Declarations {
         Self { can_restart, ..Self::default() }
     }
 
-    /// Records that a suspicion timer on `from` declared `member` dead. `runs` indicates whether
-    /// the member's process is running.
+    /// Returns when `from` started to suspect `member`, or `None` if no declaration is on record.
+    pub fn since(&self, member: MemberId, from: MemberId) -> Option<Time> {
+        let key = (member, from);
+        self.since.get(&key).or_else(|| self.older.get(&key)).copied()
+    }
+}
+
+impl Deferrable for Declarations {
+    /// A member, the node whose suspicion timer declared it dead, the start of the suspicion, and
+    /// whether the member's process is running.
+    type Update = (MemberId, MemberId, Time, bool);
+
     #[inline]
-    pub fn declared(&mut self, member: MemberId, from: MemberId, since: Time, runs: bool) {
+    fn apply(&mut self, (member, from, since, runs): Self::Update) {
         // Declarations about processes that are permanently down are never looked up.
         if runs || self.can_restart {
             if self.since.len() == MIN_DECLARATIONS {
@@ -71,12 +82,6 @@ impl Declarations {
             }
             self.since.insert((member, from), since);
         }
-    }
-
-    /// Returns when `from` started to suspect `member`, or `None` if no declaration is on record.
-    pub fn since(&self, member: MemberId, from: MemberId) -> Option<Time> {
-        let key = (member, from);
-        self.since.get(&key).or_else(|| self.older.get(&key)).copied()
     }
 }
 

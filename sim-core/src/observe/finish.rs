@@ -36,6 +36,7 @@ impl<M: MeasureSet> MetricsCollector<M> {
         let open = self.open_changes.select(|_| true);
         self.end_changes(open, Ending::RunEnded, cluster.now);
         self.sample_unfinished();
+        self.counts.partition_deaths = self.partition_deaths.current().opened;
         let mut outcome = Outcome {
             seed,
             digest: digest.finalize(),
@@ -105,8 +106,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
     fn list_incidents(&mut self, cluster: &ClusterRef<'_>, outcome: &mut Outcome) {
         let kinds = [
             (&metrics::FALSE_POSITIVES, self.false_positives.finish(cluster.now)),
-            (&metrics::POST_PARTITION_FALSE_POSITIVES, self.post_partition.finish(cluster.now)),
-            (&metrics::PARTITION_DEATHS, self.partition_deaths.finish(cluster.now)),
+            (
+                &metrics::POST_PARTITION_FALSE_POSITIVES,
+                self.post_partition.current().finish(cluster.now),
+            ),
+            (&metrics::PARTITION_DEATHS, self.partition_deaths.current().finish(cluster.now)),
             (&metrics::FOREIGN_MEMBERS, self.foreign_members.finish(cluster.now)),
             (&metrics::LEFT_AS_FAILED, self.left_as_failed.finish(cluster.now)),
             (&metrics::NAME_CONFLICTS, self.conflicts.finish(cluster.now)),

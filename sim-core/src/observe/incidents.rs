@@ -8,7 +8,7 @@
 use wavetank_protocol::{Nanos, Time, member::MemberId};
 
 use super::{
-    ClusterRef, MAX_LISTED_NAMES, by_member::ByMember, changes::Occurrence,
+    ClusterRef, MAX_LISTED_NAMES, by_member::ByMember, changes::Occurrence, deferred::Deferrable,
     process_table::ProcessTable, slot_bits::SlotBits,
 };
 use crate::{Slot, metrics::Metric, outcome::Incident};
@@ -18,6 +18,36 @@ use crate::{Slot, metrics::Metric, outcome::Incident};
 pub struct Incidents {
     open: ByMember<OpenIncident>,
     worst: WorstIncidents,
+    /// Number of incidents so far.
+    pub opened: u64,
+}
+
+/// A call of [`Incidents::add_observer`] with this slot count, or of [`Incidents::remove_observer`]
+/// if the count is `None`.
+pub type ObserverUpdate = (MemberId, Slot, Time, Option<usize>);
+
+impl Deferrable for Incidents {
+    type Update = ObserverUpdate;
+
+    #[inline]
+    fn prefetch(&self, (member, observer, _, slots): ObserverUpdate, is_second: bool) {
+        if !is_second {
+            self.open.prefetch(member);
+        } else if let Some(incident) = self.open.get(member) {
+            incident.observers.prefetch(observer);
+            if slots.is_some() {
+                incident.all_observers.prefetch(observer);
+            }
+        }
+    }
+
+    #[inline]
+    fn apply(&mut self, (member, observer, now, slots): ObserverUpdate) {
+        match slots {
+            Some(slots) => _ = self.add_observer(member, observer, now, slots),
+            None => self.remove_observer(member, observer, now),
+        }
+    }
 }
 
 /// An incident that has not ended.
@@ -135,18 +165,7 @@ impl OpenIncident {
 impl Incidents {
     /// Creates a tracker that keeps at most `max` incidents.
     pub const fn new(max: usize) -> Self {
-        Self { open: ByMember::new(), worst: WorstIncidents::new(max) }
-    }
-
-    /// Prefetches the memory needed to add an observer if `adds` is set, or else to remove it.
-    #[inline]
-    pub fn prefetch(&self, member: MemberId, observer: Slot, adds: bool) {
-        if let Some(incident) = self.open.prefetch(member) {
-            incident.observers.prefetch(observer);
-            if adds {
-                incident.all_observers.prefetch(observer);
-            }
-        }
+        Self { open: ByMember::new(), worst: WorstIncidents::new(max), opened: 0 }
     }
 
     /// Records that an observer now has an incorrect view of a member. Returns whether this opens a
@@ -159,6 +178,7 @@ impl Incidents {
         slot_count: usize,
     ) -> bool {
         let begins = !self.is_open(member);
+        self.opened += u64::from(begins);
         let incident = self.open.get_or_insert_with(member, || {
             let (all_observers, observers) = (SlotBits::new(slot_count), SlotBits::new(slot_count));
             OpenIncident { from: now, all_observers, observers, held: 0, held_until: now }

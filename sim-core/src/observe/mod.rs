@@ -8,6 +8,7 @@ pub(crate) mod by_member;
 mod changes;
 mod convergence;
 pub(crate) mod coverage;
+pub(crate) mod deferred;
 mod events;
 mod false_positives;
 mod finish;
@@ -56,6 +57,7 @@ use changes::Change;
 pub use changes::{ChangeKind, Occurrence};
 use convergence::{Convergence, ConvergenceTime};
 use coverage::{Coverage, MAX_EXACT_NODES};
+use deferred::Deferred;
 use false_positives::{Accusations, Declarations, FaultTimes};
 use heal::Heal;
 use incidents::Incidents;
@@ -183,9 +185,9 @@ pub struct MetricsCollector<M> {
     /// Running, reachable members that are marked dead.
     false_positives: Incidents,
     /// Reachable members that are marked dead as a delayed effect of a partition or a stop.
-    post_partition: Incidents,
+    post_partition: Deferred<Incidents>,
     /// Running members that are marked dead across a partition.
-    partition_deaths: Incidents,
+    partition_deaths: Deferred<Incidents>,
     /// Members that are listed by nodes of another cluster.
     foreign_members: Incidents,
     /// Members that called leave but are marked failed.
@@ -194,7 +196,7 @@ pub struct MetricsCollector<M> {
     /// address.
     conflicts: Incidents,
     /// When each node that declared a member dead started to suspect it.
-    declarations: Declarations,
+    declarations: Deferred<Declarations>,
     /// The member incarnations that were suspected by a node that could reach them.
     accusations: Accusations,
     /// True suspicion start times for slots whose clocks may drift. Events from other slots already
@@ -251,12 +253,12 @@ impl<M: MeasureSet> MetricsCollector<M> {
                 .iter()
                 .any(|entry| matches!(entry.action, Action::Join { name_of: Some(_), .. })),
             false_positives: Incidents::new(max_incidents),
-            post_partition: Incidents::new(max_incidents),
-            partition_deaths: Incidents::new(max_incidents),
+            post_partition: Deferred::new(Incidents::new(max_incidents)),
+            partition_deaths: Deferred::new(Incidents::new(max_incidents)),
             foreign_members: Incidents::new(max_incidents),
             left_as_failed: Incidents::new(max_incidents),
             conflicts: Incidents::new(max_incidents),
-            declarations: Declarations::new(plan),
+            declarations: Deferred::new(Declarations::new(plan)),
             samples: Samples::new(large),
             results: Results::new(large),
             reported_known: vec![false; plan.timeline.len()],
@@ -412,9 +414,11 @@ impl<M: MeasureSet> MetricsCollector<M> {
     /// Ends the false positives by and about a process that has stopped or called leave, and
     /// excuses it from the messages that it has yet to receive.
     fn stop_observing(&mut self, slot: Slot, member: MemberId, now: Time) {
-        for incidents in
-            [&mut self.false_positives, &mut self.post_partition, &mut self.partition_deaths]
-        {
+        for incidents in [
+            &mut self.false_positives,
+            self.post_partition.current(),
+            self.partition_deaths.current(),
+        ] {
             incidents.close(member, now);
             incidents.stopped(slot, now);
         }

@@ -15,6 +15,7 @@ use wavetank_protocol::{
     NEVER, Time,
     prefetch::prefetch,
     swim::{IdleProbe, Node},
+    view::View,
 };
 
 use super::{
@@ -114,7 +115,7 @@ impl Pool<'_> {
     /// Prefetches the data that upcoming events will read: first their hosts, then the data that
     /// the hosts point to.
     #[inline]
-    fn prefetch_upcoming(&self) {
+    fn prefetch_upcoming(&mut self) {
         let queue = &self.kernel.queue;
         if queue.has_just_opened_window() && self.nodes.len() > MAX_CACHED_HOSTS {
             for event in (0..SLOT_PREFETCH_DISTANCE).map_while(|ahead| queue.upcoming(ahead)) {
@@ -152,27 +153,49 @@ impl Pool<'_> {
         }
     }
 
-    /// Prefetches the whole node two events ahead, and the data it points to one event ahead. With
-    /// long queues, each event reads much of its node and takes longer than a memory fetch.
+    /// Prefetches for the next four events. With long queues, each event reads much of its node and
+    /// takes longer than a memory fetch. Each stage follows the pointers that the one before fetched.
     #[inline(never)]
-    fn prefetch_for_long_queues(&self) {
-        let queue = &self.kernel.queue;
-        let slot_of = |payload| Endpoint::from_payload(payload).slot();
-        let first = (0..2).filter(|_| queue.has_just_opened_window());
-        let first = first.filter_map(|ahead| Some(queue.upcoming(ahead)?.1));
-        for slot in first.chain(queue.coming_soon(1)).map(slot_of) {
-            prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
-            prefetch(&self.nodes, slot.index(), usize::MAX);
-            self.kernel.metrics.levels.prefetch(slot);
-            self.views.prefetch(slot);
-            self.prefetch_delegate(slot, usize::MAX);
-        }
-        for payload in queue.coming_soon(0) {
-            let slot = slot_of(payload);
-            self.kernel.arena.prefetch(block_of(payload), FULL_PACKET_WORDS);
-            self.prefetch_delegate_pointees(slot);
-            if let Some(Some(node)) = self.nodes.get(slot.index()) {
-                node.prefetch_pointees();
+    fn prefetch_for_long_queues(&mut self) {
+        let events: [_; 4] = self.kernel.queue.lookahead();
+        // The first events of a window have had no earlier stages.
+        let is_new = self.kernel.queue.has_just_opened_window();
+        for (ahead, event) in events.into_iter().enumerate().rev() {
+            let Some(Event { time, class, payload }) = event else { continue };
+            let slot = Endpoint::from_payload(payload).slot();
+            let block =
+                (class == Class::Arrival && payload & CONNECTION == 0).then(|| block_of(payload));
+            if ahead == 3 || is_new {
+                prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
+                prefetch(&self.nodes, slot.index(), usize::MAX);
+                self.kernel.metrics.levels.prefetch(slot);
+                self.views.prefetch(slot);
+                self.prefetch_delegate_entries(slot);
+                if let Some(block) = block {
+                    self.kernel.arena.prefetch(block, FULL_PACKET_WORDS);
+                }
+                if ahead == 3 {
+                    continue;
+                }
+            }
+            let Some(Some(node)) = self.nodes.get(slot.index()) else { continue };
+            let words = block.map(|block| self.kernel.arena.get(block));
+            let states = words.into_iter().flat_map(packet::member_states);
+            let interner = &self.world.interner;
+            match ahead {
+                2 => {
+                    node.prefetch_pointees();
+                    self.prefetch_delegate(slot, usize::MAX);
+                    states.for_each(|state| interner.prefetch_state(state));
+                }
+                1 => {
+                    let has_primary = |words| packet::gossip_messages(words).is_none();
+                    node.prefetch_lists(words.map_or(node.sends_at(time), has_primary));
+                    self.prefetch_delegate_queues(slot);
+                    let view = self.views.view(slot);
+                    states.for_each(|state| view.prefetch(interner.state(state).member));
+                }
+                _ => node.prefetch_expiries(&self.views.view(slot), time),
             }
         }
     }

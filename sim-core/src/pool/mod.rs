@@ -48,7 +48,6 @@ use wavetank_protocol::{
     member::{AddressId, AttributesId, MemberId},
     message::{Envelope, Message},
     order::Permutation,
-    prefetch,
     serf::{
         Status,
         event::MemberEvent,
@@ -224,11 +223,7 @@ impl Pool<'_> {
                 self.sample_delegates(event.time);
             }
             if event.time >= self.next_compaction {
-                let running =
-                    Slot::all(self.nodes.len()).filter(|s| self.nodes[s.index()].is_some());
-                self.views.adapt(self.kernel.metrics.levels.queued(), running);
-                self.views.compact(Some(&self.world.interner));
-                self.kernel.delegates.compact();
+                self.compact_views();
                 self.next_compaction = event.time + COMPACTION_INTERVAL;
             }
             self.kernel.now = event.time;
@@ -255,6 +250,20 @@ impl Pool<'_> {
         }
         self.kernel.now = self.kernel.now.max(until);
         Pause::Reached
+    }
+
+    /// Chooses the most suitable storage for the views, and compacts it.
+    #[inline(never)]
+    fn compact_views(&mut self) {
+        let queued = self.kernel.metrics.levels.queued();
+        let slots = || Slot::all(self.nodes.len());
+        self.views.adapt(queued, slots().filter(|slot| self.nodes[slot.index()].is_some()));
+        self.views.compact(Some(&self.world.interner));
+        let has_serf =
+            |slot: &Slot| matches!(self.delegates.get(slot.index()), Some(Delegate::Serf(_)));
+        let serf_views = &mut self.kernel.delegates.serf.views;
+        serf_views.adapt(queued, slots().filter(has_serf));
+        serf_views.compact(None);
     }
 
     /// Returns a time before which the pool has no event.
@@ -386,14 +395,10 @@ impl Pool<'_> {
     /// Handles the events that a node emitted during its call.
     fn handle_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.pending_events);
-        for batch in events.chunks(prefetch::BATCH) {
-            self.kernel.metrics.prefetch(slot, batch, &cluster_ref!(self));
-            for event in batch {
-                emit!(self, slot, watch::Event::Swim(event));
-                self.handle_event(slot, *event);
-            }
+        for event in events.drain(..) {
+            emit!(self, slot, watch::Event::Swim(&event));
+            self.handle_event(slot, event);
         }
-        events.clear();
         // Handling an event may have called another node, whose events were handled at that point.
         if self.kernel.pending_events.is_empty() {
             self.kernel.pending_events = events;

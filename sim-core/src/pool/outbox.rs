@@ -542,6 +542,10 @@ impl Outbox for NodeOutbox<'_> {
                 Status::Suspect => counts.msg_suspect += 1,
                 Status::Dead | Status::Left => counts.msg_dead += 1,
             },
+            Event::StateChanged { member, .. } => {
+                self.kernel.metrics.prefetch(member);
+                return self.kernel.pending_events.push(event);
+            }
             Event::HandoffDropped { .. } => counts.queue_dropped += 1,
             Event::Replaced => counts.queue_replaced += 1,
             Event::PushPullFailed { .. } => counts.streams_failed += 1,

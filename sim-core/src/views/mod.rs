@@ -31,7 +31,7 @@ mod tests;
 use fixedbitset::FixedBitSet;
 use wavetank_protocol::{
     member::{AddressId, Interner, MemberId, MemberState, MemberStateId, Status},
-    prefetch::{advise_huge_pages, prefetch, prefetch_all},
+    prefetch::{advise_huge_pages, prefetch, prefetch_unaligned},
     view::PlainTable,
 };
 
@@ -152,7 +152,7 @@ pub struct Views {
     /// Columns available for reuse.
     free_columns: Vec<u32>,
     /// The private tables, by slot. Empty until the first one is added.
-    private_tables: Vec<Option<Box<PrivateTable>>>,
+    private_tables: Vec<Option<PrivateTable>>,
     private_count: u32,
     /// Slots with a private table.
     has_private_table: FixedBitSet,
@@ -249,8 +249,7 @@ impl Views {
         self.has_private_table.insert(slot.index());
         let distance = self.known_members + table.member_count();
         self.private_tables.resize_with(self.slots, || None);
-        let old =
-            self.private_tables[slot.index()].replace(Box::new(PrivateTable { table, distance }));
+        let old = self.private_tables[slot.index()].replace(PrivateTable { table, distance });
         self.private_count += u32::from(old.is_none());
     }
 
@@ -421,10 +420,7 @@ impl Views {
     #[inline]
     pub fn prefetch(&self, slot: Slot) {
         if self.is_expanded {
-            if let Some(Some(private)) = self.private_tables.get(slot.index()) {
-                prefetch_all(std::slice::from_ref(&**private));
-            }
-            return;
+            return prefetch_unaligned(&self.private_tables, slot.index());
         }
         let first = slot.index() * self.tiles_per_row;
         for word in (first..first + self.tiles_per_row).step_by(8) {

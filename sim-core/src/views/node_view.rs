@@ -3,11 +3,10 @@
 use wavetank_protocol::{
     member::{AddressId, Interner, MemberId, MemberStateId},
     order::MemberOrder,
-    prefetch::prefetch,
     view::{PushPullStateId, View},
 };
 
-use super::{TILE_COLUMNS, UNKNOWN, Views, each_column};
+use super::{UNKNOWN, Views, each_column};
 use crate::Slot;
 
 /// The view of the node on `slot`, backed by the shared [`Views`].
@@ -25,13 +24,10 @@ impl View for NodeView<'_> {
 
     #[inline]
     fn prefetch(&self, member: MemberId) {
-        let views = &*self.views;
-        if let Some(table) = views.private_table(self.slot) {
-            return table.prefetch(member);
+        match self.views.private_table(self.slot) {
+            Some(table) => table.prefetch(member),
+            None => self.views.prefetch_member(member),
         }
-        let column = views.baseline(member).first_column;
-        prefetch(&views.columns, column as usize, 1);
-        prefetch(views.row(self.slot), (column / TILE_COLUMNS) as usize, 1);
     }
 
     /// Skips the lookup while address IDs equal member IDs, which saves one cache miss per gossip

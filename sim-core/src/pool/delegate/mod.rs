@@ -150,14 +150,21 @@ impl Pool<'_> {
         }
     }
 
-    /// Prefetches the queues of the delegate on a slot, and their measurements.
+    /// Prefetches the queues of the delegate on a slot.
     #[inline]
-    pub(crate) fn prefetch_delegate_pointees(&self, slot: Slot) {
-        if let Delegate::Serf(serf) = self.delegate(slot)
-            && let Some(measures) = &self.kernel.metrics.delegates.serf
-        {
+    pub(crate) fn prefetch_delegate_queues(&self, slot: Slot) {
+        if let Delegate::Serf(serf) = self.delegate(slot) {
             serf.queues().prefetch();
+        }
+    }
+
+    /// Prefetches the pool's entries for the delegate on a slot.
+    #[inline]
+    pub(crate) fn prefetch_delegate_entries(&self, slot: Slot) {
+        prefetch(&self.delegates, slot.index(), 1);
+        if let Some(measures) = &self.kernel.metrics.delegates.serf {
             measures.periodic.prefetch(slot);
+            self.kernel.delegates.serf.views.prefetch(slot);
         }
     }
 
@@ -312,11 +319,6 @@ impl DelegateStores {
     pub fn new(plan: &Plan, modes: ReferenceModes, keys: RngKeys, is_watched: bool) -> Self {
         let serf = serf::Stores::new(plan, modes, keys, is_watched);
         Self { serf, app: Vec::new(), changed_instances: Vec::new() }
-    }
-
-    /// Compacts the data shared between nodes.
-    pub fn compact(&mut self) {
-        self.serf.views.compact(None);
     }
 
     /// Applies deferred coordinate updates.

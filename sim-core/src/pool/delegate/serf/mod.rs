@@ -15,7 +15,6 @@ use wavetank_protocol::{
     Nanos, Time,
     member::{AddressId, Attributes, AttributesId, MemberId},
     message::AckPayload,
-    prefetch,
     rng::{Rng, RngKeys, chacha},
     serf::{
         Agent, Event, SavedSnapshot, Serf, SerfOutbox, SerfState, Status,
@@ -399,23 +398,18 @@ impl Pool<'_> {
     /// Passes a node's emitted events to the watcher, the digest and the metrics, and acts on them.
     fn handle_serf_events(&mut self, slot: Slot) {
         let mut events = std::mem::take(&mut self.kernel.delegates.serf.pending_events);
-        for batch in events.chunks(prefetch::BATCH) {
-            if let Some(measures) = &self.kernel.metrics.delegates.serf {
-                measures.prefetch(slot, batch);
+        for event in &events {
+            emit!(self, slot, watch::Event::Serf(SerfStep::Event(event)));
+            if matches!(event, Event::Coordinate { .. }) {
+                self.report_coordinate(slot);
             }
-            for event in batch {
-                emit!(self, slot, watch::Event::Serf(SerfStep::Event(event)));
-                if matches!(event, Event::Coordinate { .. }) {
-                    self.report_coordinate(slot);
-                }
-                if let Some((kind, a, b)) = digest::words(event) {
-                    self.kernel.record_effect(slot, EffectKind::Serf, kind << 56 ^ a, b);
-                }
-                let cluster = cluster_ref!(self);
-                self.kernel.metrics.on_serf_event(slot, event, &cluster);
-                self.act_on_event(slot, *event);
-                self.release_waiting_entries();
+            if let Some((kind, a, b)) = digest::words(event) {
+                self.kernel.record_effect(slot, EffectKind::Serf, kind << 56 ^ a, b);
             }
+            let cluster = cluster_ref!(self);
+            self.kernel.metrics.on_serf_event(slot, event, &cluster);
+            self.act_on_event(slot, *event);
+            self.release_waiting_entries();
         }
         events.clear();
         if self.kernel.delegates.serf.pending_events.is_empty() {
@@ -468,7 +462,7 @@ impl Pool<'_> {
         };
         let (metrics, net) = (&mut self.kernel.metrics, &self.kernel.net);
         if let Some(measures) = &mut metrics.delegates.serf {
-            let (flaps, pruned) = (measures.counts.member_flap, measures.counts.queue_pruned);
+            let (flaps, pruned) = (measures.flaps(), measures.counts.queue_pruned);
             let counts = [flaps, metrics.counts.left_as_failed, pruned];
             measures.periodic.sample(now, counts, &coordinate, |a, b| net.round_trip(a, b));
         }

@@ -6,7 +6,9 @@ use wavetank_protocol::{Time, member::MemberId, serf::Status};
 
 use crate::{
     Slot, metrics,
-    observe::{by_member::ByMember, incidents::Incidents, slot_bits::SlotBits},
+    observe::{
+        by_member::ByMember, deferred::Deferrable, incidents::Incidents, slot_bits::SlotBits,
+    },
     outcome::Sample,
 };
 
@@ -32,6 +34,39 @@ pub struct Members {
     /// The members that some node considers leaving.
     pub leaving: Incidents,
     samples: Vec<Reconnection>,
+    /// Number of times that a failed member flapped on any node.
+    pub flaps: u64,
+}
+
+/// A call of [`Members::change_status`] or [`Members::flap`].
+#[derive(Clone, Copy, Debug)]
+pub enum Update {
+    Status(Slot, MemberId, MemberId, (Status, Status), Time, u32),
+    Flap(MemberId, Time),
+}
+
+impl Deferrable for Members {
+    type Update = Update;
+
+    #[inline]
+    fn prefetch(&self, update: Update, is_second: bool) {
+        let Update::Status(slot, _, member, ..) = update else { return };
+        if !is_second {
+            self.failed.prefetch(member);
+        } else if let Some(failed) = self.failed.get(member) {
+            failed.observers.prefetch(slot);
+        }
+    }
+
+    #[inline]
+    fn apply(&mut self, update: Update) {
+        match update {
+            Update::Status(slot, observer, member, change, now, slots) => {
+                self.change_status(slot, observer, member, change, now, slots as usize);
+            }
+            Update::Flap(member, now) => self.flaps += u64::from(self.flap(member, now)),
+        }
+    }
 }
 
 /// A member, the first node to mark it alive again if any did, and the sample.
@@ -55,14 +90,12 @@ impl Members {
     /// leaving state.
     pub const fn new(max_listed: usize) -> Self {
         let leaving = Incidents::new(max_listed);
-        Self { failed: ByMember::new(), last_recovered: None, leaving, samples: Vec::new() }
-    }
-
-    /// Prefetches the memory that [`Self::change_status`] needs.
-    #[inline]
-    pub fn prefetch(&self, member: MemberId, slot: Slot) {
-        if let Some(failed) = self.failed.prefetch(member) {
-            failed.observers.prefetch(slot);
+        Self {
+            failed: ByMember::new(),
+            last_recovered: None,
+            leaving,
+            samples: Vec::new(),
+            flaps: 0,
         }
     }
 

@@ -26,6 +26,7 @@ use crate::{
     observe::{
         ClusterRef, Occurrence,
         coverage::MAX_EXACT_NODES,
+        deferred::Deferred,
         measures::{Measures, RunEnd},
         reachability::Reachability,
         results::max_incidents,
@@ -37,7 +38,7 @@ use crate::{
     pool::delegate::MetricsCollector,
 };
 
-use members::Members;
+use members::{Members, Update};
 use periodic::PeriodicSamples;
 use queries::{Queries, Query};
 
@@ -90,7 +91,7 @@ pub struct SerfMeasures {
     has_serf: Vec<bool>,
     pub(crate) spreads: Spreads<MessageKey>,
     queries: Queries,
-    members: Members,
+    members: Deferred<Members>,
     pub(crate) periodic: PeriodicSamples,
 }
 
@@ -111,7 +112,9 @@ impl SerfMeasures {
             has_serf,
             spreads: Spreads::default(),
             queries: Queries::default(),
-            members: Members::new(max_incidents(plan.cluster.slots() > MAX_EXACT_NODES)),
+            members: Deferred::new(Members::new(max_incidents(
+                plan.cluster.slots() > MAX_EXACT_NODES,
+            ))),
             periodic,
         }))
     }
@@ -121,13 +124,9 @@ impl SerfMeasures {
         self.has_serf.get(slot.index()).copied().unwrap_or(false)
     }
 
-    /// Prefetches the memory needed to measure these events from the Serf node on a slot.
-    pub fn prefetch(&self, slot: Slot, events: &[Event]) {
-        for event in events {
-            if let Event::Status { member, .. } = *event {
-                self.members.prefetch(member, slot);
-            }
-        }
+    /// Returns the number of flaps so far.
+    pub fn flaps(&mut self) -> u64 {
+        self.members.current().flaps
     }
 
     /// Counts and measures an event from the Serf node on a slot.
@@ -142,8 +141,15 @@ impl SerfMeasures {
         let counts = &mut self.counts;
         match *event {
             Event::Status { member, old, new } => {
-                let (observer, slot_count) = (cluster.member(slot), cluster.hosts.len());
-                self.members.change_status(slot, observer, member, (old, new), now, slot_count);
+                let (observer, slot_count) = (cluster.member(slot), cluster.hosts.len() as u32);
+                self.members.push(Update::Status(
+                    slot,
+                    observer,
+                    member,
+                    (old, new),
+                    now,
+                    slot_count,
+                ));
             }
             Event::Member { kind, forced, .. } => match kind {
                 MemberEvent::Join => counts.serf_member_join += 1,
@@ -155,7 +161,7 @@ impl SerfMeasures {
             },
             Event::Flap { member } => {
                 counts.serf_member_flap += 1;
-                counts.member_flap += u64::from(self.members.flap(member, now));
+                self.members.push(Update::Flap(member, now));
             }
             Event::User { ltime, body, via } => {
                 counts.serf_events += 1;
@@ -208,6 +214,7 @@ impl Measures for SerfMeasures {
 
     fn started(&mut self, slot: Slot, member: MemberId, now: Time, reach: &Reachability) {
         self.members
+            .current()
             .restarted(member, slot, now, |observer, slot| reach.is_partitioned(observer, slot));
     }
 
@@ -219,7 +226,7 @@ impl Measures for SerfMeasures {
     fn stopped(&mut self, slot: Slot, member: MemberId, now: Time) {
         self.periodic.stopped(slot, now);
         self.queries.stopped(slot, now);
-        self.members.stopped(slot, member, now);
+        self.members.current().stopped(slot, member, now);
     }
 
     fn partitions_changed(
@@ -228,13 +235,14 @@ impl Measures for SerfMeasures {
         reach: &Reachability,
         cluster: &ClusterRef<'_>,
     ) {
-        self.members.partition_ended(occurrence, cluster.now, |observer, member| {
+        self.members.current().partition_ended(occurrence, cluster.now, |observer, member| {
             let slot = cluster.slot_of[member.index()];
             let host = &cluster.hosts[slot.index()];
             let runs = host.is_running() && host.member() == member;
             (runs && reach.are_reconnected(reach.epoch(), observer, slot)).then_some(slot)
         });
         self.members
+            .current()
             .partitions_changed(cluster.now, |observer, slot| reach.is_partitioned(observer, slot));
         self.relays_changed(reach, cluster.now);
     }
@@ -250,18 +258,19 @@ impl Measures for SerfMeasures {
 
     fn finish(&mut self, end: &RunEnd<'_>, outcome: &mut Outcome) {
         let (cluster, counts) = (end.cluster, &mut self.counts);
+        counts.member_flap = self.members.current().flaps;
         let totals = self.spreads.finish(end, outcome);
         counts.event_missed = totals(&family::EVENTS).tally.missed;
         counts.query_missed = totals(&family::QUERIES).tally.missed;
         counts.event_pushpull = totals(&family::EVENTS).by_push_pull;
         self.queries.finish(end, counts, outcome);
-        for (member, observer, mut sample) in self.members.finish() {
+        for (member, observer, mut sample) in self.members.current().finish() {
             sample.subject = cluster.member_name(member);
             sample.observer = observer.map(|o| cluster.member_name(o)).unwrap_or_default();
             outcome.samples.push(sample);
         }
         let runs = |member| end.convergence.is_active(member);
-        let (stuck, more) = self.members.leaving.finish_open(cluster.now, runs);
+        let (stuck, more) = self.members.current().leaving.finish_open(cluster.now, runs);
         counts.stuck_leaving = stuck.len() as u64 + more;
         let processes = &end.levels.processes;
         let stuck = stuck

@@ -302,12 +302,6 @@ impl Interner {
         MemberState { member, status: id.status(), incarnation, attributes }
     }
 
-    /// Prefetches a member state.
-    #[inline]
-    pub fn prefetch_state(&self, id: MemberStateId) {
-        self.states.prefetch(id.0 >> 2);
-    }
-
     /// Prefetches the attributes of a member state.
     #[inline]
     pub fn prefetch_attributes(&self, id: MemberStateId) {

@@ -143,6 +143,11 @@ impl PlainTable {
         self.entries.get(member.index()).copied().filter(|b| *b != UNKNOWN)
     }
 
+    /// Returns the address of the entries.
+    pub fn address(&self) -> usize {
+        self.entries.as_ptr().addr()
+    }
+
     /// Prefetches a member's state.
     #[inline]
     pub fn prefetch(&self, member: MemberId) {

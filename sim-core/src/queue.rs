@@ -4,8 +4,8 @@
 //! never depends on when they were pushed. Events in the next few seconds are stored unsorted in a
 //! ring of windows. When time reaches a window, it is sorted and handled in order.
 //!
-//! Events pushed into the current window go into a FIFO if they are in order, as arrivals over
-//! equal-latency links are, and into a small heap otherwise. More distant events wait in one list
+//! Arrivals pushed into the current window go into a FIFO if they are in order, as they are over
+//! equal-latency links. Other events go into a small heap. More distant events wait in one list
 //! per *era* of 1,024 windows, and move into the ring before they are due.
 //!
 //! ```text
@@ -150,9 +150,9 @@ pub struct Queue {
     /// The current window's sorted events, and the index of the next one.
     sorted: Vec<NearEvent>,
     next: usize,
-    /// Events pushed into the current window in order.
+    /// Arrivals pushed into the current window in order.
     fifo: VecDeque<NearEvent>,
-    /// Events pushed into the current window out of order.
+    /// The other events pushed into the current window.
     heap: BinaryHeap<Reverse<NearEvent>>,
     /// Reusable buffer for the bucket offsets in [`Self::bucket_sort`].
     bucket_starts: Vec<u32>,
@@ -204,7 +204,8 @@ impl Queue {
         let far = FarEvent { time: key.time, tie_breaker: key.tie_breaker(), payload };
         let near = self.to_near_event(far);
         if window <= self.window {
-            if self.fifo.back().is_none_or(|last| *last <= near) {
+            // A late timer in the FIFO would divert all earlier arrivals to the heap.
+            if key.class == Class::Arrival && self.fifo.back().is_none_or(|last| *last <= near) {
                 self.fifo.push_back(near);
             } else {
                 self.heap.push(Reverse(near));
@@ -321,8 +322,7 @@ impl Queue {
         Some((near.class(), near.payload))
     }
 
-    /// Returns the next `N` events of the current window, for prefetching. Ignores those that were
-    /// pushed out of order.
+    /// Returns the next `N` events of the current window, for prefetching. Ignores the heap.
     #[inline]
     pub fn lookahead<const N: usize>(&self) -> [Option<Event>; N] {
         let (mut in_sorted, mut in_fifo) = (self.next, 0);

@@ -21,7 +21,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::{Broadcast, Budget, Cold, NOBODY, SortKey, UNIQUE};
 use crate::{
@@ -162,7 +162,9 @@ impl Log {
         let is_close = (len + room * 3 / 4..=len + 2 * room).contains(&old_capacity);
         let capacity = if is_close { old_capacity } else { round_capacity(len + room) };
         let room = capacity - len;
-        let mut moved_to: SmallVec<[u32; 4096]> = smallvec![0; old_capacity];
+        let mut buffer: SmallVec<[u32; 4096]> = SmallVec::new();
+        buffer.resize(old_capacity, 0);
+        let moved_to = &mut buffer[..];
         let (mut count, mut before_gap) = (0, 0);
         let Self { messages, entries, positions, bitmaps, .. } = self;
         let old_words = old_capacity.div_ceil(WORD);
@@ -186,18 +188,25 @@ impl Log {
         let mut bitmaps = Vec::with_capacity(round_capacity(
             bitmap_words * (2 + by_len.len() + tiers.len() + SPARE_BITMAPS),
         ));
+        // All positions outside the gap are queued.
+        let below = |end: usize, word: usize| {
+            let bits = end.saturating_sub(word * WORD).min(WORD);
+            ((1_u128 << bits) - 1) as u64
+        };
+        let queued = |word| below(capacity, word) ^ below(gap.end, word) ^ below(gap.start, word);
+        bitmaps.extend((0..bitmap_words).map(queued));
         // Returns the new bitmap and the range of its nonempty words.
         let mut copy = |bitmap: Bitmap| {
-            let (first, mut words) = (bitmaps.len(), NO_WORDS);
+            let first = bitmaps.len();
             bitmaps.resize(first + bitmap_words, 0);
+            let new = &mut bitmaps[first..];
             for_each(&self.bitmaps[..old_words], &self.bitmaps[bitmap.word(0)..], |from| {
-                let word = moved_to[from] / u64::BITS;
-                bitmaps[first + word as usize] |= 1 << (moved_to[from] % u64::BITS);
-                words = words.start.min(word)..word + 1;
+                new[moved_to[from] as usize / WORD] |= 1 << (moved_to[from] % u64::BITS);
             });
-            (Bitmap(first as u32), words)
+            let used = || (0..new.len() as u32).filter(|&word| new[word as usize] != 0);
+            let ends = used().next().zip(used().next_back());
+            (Bitmap(first as u32), ends.map_or(NO_WORDS, |(start, last)| start..last + 1))
         };
-        copy(QUEUED);
         let slow_path = copy(self.slow_path).0;
         by_len.retain(|(_, items)| {
             let words;
@@ -236,6 +245,11 @@ impl Log {
     #[inline]
     fn set(&mut self, bitmap: Bitmap, position: usize) {
         self.bitmaps[bitmap.word(position / WORD)] |= 1 << (position % WORD);
+    }
+
+    /// Returns the address of the messages.
+    pub fn address(&self) -> usize {
+        self.messages.as_ptr().addr()
     }
 
     /// Returns the number of queued items.

@@ -78,18 +78,10 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
                     self.notify_ping_complete(target, after, payload);
                 }
             }
-            Event::StateChanged { member, old, new, .. } => {
-                if old.is_none_or(|old| old.status().is_dead_or_left())
-                    != new.status().is_dead_or_left()
-                {
-                    self.serf.members.failed.prefetch_position(member);
-                    self.inner.members().prefetch(member);
-                }
-                self.swim_events.push(event);
-            }
-            Event::UserMessage { .. } | Event::Merged { .. } | Event::Conflict { .. } => {
-                self.swim_events.push(event)
-            }
+            Event::StateChanged { .. }
+            | Event::UserMessage { .. }
+            | Event::Merged { .. }
+            | Event::Conflict { .. } => self.swim_events.push(event),
             Event::Joined { .. } | Event::LeaveReturned { .. } | Event::UpdateReturned { .. } => {
                 // Serf emits events of its own when its part of the join, leave or update is done.
                 self.swim_events.push(event);
@@ -98,6 +90,12 @@ impl<O: SerfOutbox> Outbox for SerfDelegate<'_, O> {
             _ => {}
         }
         self.inner.emit(event);
+    }
+
+    #[inline]
+    fn prefetch_member(&mut self, member: MemberId) {
+        self.serf.members.failed.prefetch_position(member);
+        self.inner.members().prefetch(member);
     }
 
     /// Returns whether a leave whose intent went out in this packet resumes before the gossip loop

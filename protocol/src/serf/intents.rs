@@ -64,7 +64,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
                 continue;
             };
             match (old.status().is_dead_or_left(), new.status().is_dead_or_left()) {
-                (false, true) => {}
+                (false, true) => failed.prefetch_position(member),
                 (true, false) => {
                     failed.prefetch_for_take(member, returned);
                     returned += 1;

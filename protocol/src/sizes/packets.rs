@@ -61,10 +61,10 @@ pub struct Packets<D: MessageData> {
     single_user_lens: FxHashMap<(u8, u32), u32>,
     keys: RngKeys,
     /// One entry per member. The high half is the number of the last packet that contained the
-    /// member's name, and the low half is the name's tally ([`ONE_NAME`]).
-    names: Vec<u64>,
+    /// member's name, and the low half is the name's length.
+    names: Vec<u32>,
     /// The number of the current packet.
-    packet: u32,
+    packet: u16,
 }
 
 const PRIMARY_KINDS: usize = 6;
@@ -283,8 +283,7 @@ impl<D: MessageData> Packets<D> {
             self.packet = 1;
         }
         let new_members = (self.names.len() as u32..interner.member_count()).map(MemberId);
-        let name = |member| u64::from(ONE_NAME + interner.name_len(member));
-        self.names.extend(new_members.map(name));
+        self.names.extend(new_members.map(|member| interner.name_len(member)));
         let mut names = Names { all: &mut self.names, packet: self.packet, tally: 0 };
         if let Primary::Ping { target, .. } | Primary::IndirectPing { target, .. } = primary {
             names.add(target);
@@ -407,8 +406,8 @@ const ONE_NAME: u32 = 1 << 24;
 /// Counts the distinct names in a packet.
 struct Names<'a> {
     /// See [`Packets::names`].
-    all: &'a mut [u64],
-    packet: u32,
+    all: &'a mut [u32],
+    packet: u16,
     /// The tally of the names seen so far ([`ONE_NAME`]).
     tally: u32,
 }
@@ -421,9 +420,9 @@ impl Names<'_> {
             return false;
         }
         let name = &mut self.all[member.index()];
-        let (is_new, tally) = ((*name >> 32) as u32 != self.packet, *name as u32);
-        *name = u64::from(self.packet) << 32 | u64::from(tally);
-        self.tally += std::hint::select_unpredictable(is_new, tally, 0);
+        let (is_new, len) = ((*name >> 16) as u16 != self.packet, *name & 0xffff);
+        *name = u32::from(self.packet) << 16 | len;
+        self.tally += std::hint::select_unpredictable(is_new, ONE_NAME + len, 0);
         is_new
     }
 }

@@ -93,6 +93,11 @@ impl Node {
         }
     }
 
+    /// Returns the address of the node's broadcasts, to find the heap memory that nodes use.
+    pub fn heap_address(&self) -> usize {
+        self.queue.address()
+    }
+
     /// Returns whether a wakeup at `now` makes the node gossip or probe.
     #[inline]
     pub fn sends_at(&self, now: Time) -> bool {
@@ -123,8 +128,8 @@ impl Node {
 
     /// Handles a packet's messages: alive messages first, and each group in reverse order.
     ///
-    /// Most messages have no effect. A first pass filters them out and prefetches the memory that
-    /// the rest need. Only an alive message can make a later, otherwise redundant message about the
+    /// Most messages have no effect. A first pass filters them out, and a second one prefetches for
+    /// the rest. Only an alive message can make a later, otherwise redundant message about the
     /// same member relevant.
     pub(super) fn handle_messages<V: View, O: Outbox>(
         &mut self,
@@ -148,10 +153,17 @@ impl Node {
                     if are_alive {
                         with_alive_news.insert(member);
                     }
-                    self.prefetch_member(member);
-                    interner.prefetch_attributes(message.state_id());
                 }
                 news.push(message);
+            }
+        }
+        // Prefetches overlap only if there are few instructions between them.
+        for message in news.iter().filter(|message| message.kind() != MessageKind::User) {
+            let member = interner.state(message.state_id()).member;
+            self.prefetch_member(member);
+            interner.prefetch_attributes(message.state_id());
+            if message.kind() != MessageKind::Suspect {
+                env.out.prefetch_member(member);
             }
         }
         for &message in &news {
@@ -399,7 +411,8 @@ impl Node {
         let (member, suspicion) =
             self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
         let since = suspicion.since();
-        let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
+        let StageTimeout { confirmations, expected, .. } =
+            env.world.timeouts.get(suspicion.stage());
         let held = env.view.get(member).expect("a suspect is known");
         env.out.emit(Event::SuspicionExpired { member, confirmations, expected, since });
         self.dead_node(env, held.with_status(Status::Dead), self.me(), Via::Own);

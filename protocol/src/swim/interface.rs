@@ -420,6 +420,10 @@ pub trait Outbox {
     /// Reports an event to observers.
     fn emit(&mut self, event: Event);
 
+    /// Hints that a member is about to die or to come back.
+    #[inline]
+    fn prefetch_member(&mut self, _: MemberId) {}
+
     /// Returns whether the delegate has queued broadcasts.
     #[inline]
     fn has_broadcasts(&self) -> bool {

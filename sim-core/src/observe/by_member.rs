@@ -2,9 +2,15 @@
 
 use wavetank_protocol::{member::MemberId, prefetch::prefetch_all};
 
-/// A map that is indexed directly by member ID. It grows on demand.
+/// A map whose values are contiguous, so that they share a few memory pages. It grows on demand.
 #[derive(Debug)]
-pub struct ByMember<T>(Vec<Option<Box<T>>>);
+pub struct ByMember<T> {
+    /// The position of each member's value, or [`NO_POSITION`] if it never had one.
+    positions: Vec<u32>,
+    values: Vec<Option<T>>,
+}
+
+const NO_POSITION: u32 = u32::MAX;
 
 impl<T> Default for ByMember<T> {
     fn default() -> Self {
@@ -15,51 +21,64 @@ impl<T> Default for ByMember<T> {
 impl<T> ByMember<T> {
     /// Creates an empty map.
     pub const fn new() -> Self {
-        Self(Vec::new())
+        Self { positions: Vec::new(), values: Vec::new() }
+    }
+
+    #[inline]
+    fn position(&self, member: MemberId) -> usize {
+        self.positions.get(member.index()).copied().unwrap_or(NO_POSITION) as usize
     }
 
     /// Returns a member's value.
     #[inline]
     pub fn get(&self, member: MemberId) -> Option<&T> {
-        self.0.get(member.index())?.as_deref()
+        self.values.get(self.position(member))?.as_ref()
     }
 
     /// Prefetches a member's value.
     #[inline]
     pub fn prefetch(&self, member: MemberId) {
-        prefetch_all(self.get(member).map_or(&[], std::slice::from_ref));
+        prefetch_all(self.values.get(self.position(member)).map_or(&[], std::slice::from_ref));
     }
 
     /// Returns a member's value mutably.
     #[inline]
     pub fn get_mut(&mut self, member: MemberId) -> Option<&mut T> {
-        self.0.get_mut(member.index())?.as_deref_mut()
+        let position = self.position(member);
+        self.values.get_mut(position)?.as_mut()
     }
 
     /// Returns a member's value, and creates it first if it is missing.
     #[inline]
     pub fn get_or_insert_with(&mut self, member: MemberId, new: impl FnOnce() -> T) -> &mut T {
-        if self.0.len() <= member.index() {
-            self.0.resize_with(member.index() + 1, || None);
+        if self.position(member) == NO_POSITION as usize {
+            self.positions.resize(self.positions.len().max(member.index() + 1), NO_POSITION);
+            self.positions[member.index()] = self.values.len() as u32;
+            self.values.push(None);
         }
-        self.0[member.index()].get_or_insert_with(|| Box::new(new()))
+        self.values[self.positions[member.index()] as usize].get_or_insert_with(new)
     }
 
     /// Removes and returns a member's value.
-    pub fn remove(&mut self, member: MemberId) -> Option<Box<T>> {
-        self.0.get_mut(member.index())?.take()
+    pub fn remove(&mut self, member: MemberId) -> Option<T> {
+        let position = self.position(member);
+        self.values.get_mut(position)?.take()
     }
 
-    /// Iterates over the members and their values, in ascending order.
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (MemberId, &mut T)> {
-        let all = (0..).map(MemberId).zip(&mut self.0);
-        all.filter_map(|(member, value)| Some((member, value.as_deref_mut()?)))
-    }
-
-    /// Keeps only the values for which `keep` returns `true`. Visits them in ascending order.
+    /// Calls `keep` with each value in ascending member order, and removes those that it rejects.
     pub fn retain(&mut self, mut keep: impl FnMut(MemberId, &mut T) -> bool) {
-        for (member, value) in (0..).map(MemberId).zip(&mut self.0) {
-            value.take_if(|value| !keep(member, value));
+        for (member, &position) in (0..).map(MemberId).zip(&self.positions) {
+            if let Some(value) = self.values.get_mut(position as usize) {
+                value.take_if(|value| !keep(member, value));
+            }
         }
+    }
+
+    /// Calls `visit` with each value in ascending member order.
+    pub fn for_each(&mut self, mut visit: impl FnMut(MemberId, &mut T)) {
+        self.retain(|member, value| {
+            visit(member, value);
+            true
+        });
     }
 }

@@ -219,8 +219,11 @@ impl Incidents {
 
     /// Removes a stopped observer from all open incidents.
     pub fn stopped(&mut self, observer: Slot, now: Time) {
-        let observed = self.open.iter_mut().filter(|(_, open)| open.observers.contains(observer));
-        for member in observed.map(|(member, _)| member).collect::<Vec<_>>() {
+        let mut observed = Vec::new();
+        self.open.for_each(|member, open| {
+            observed.extend(open.observers.contains(observer).then_some(member))
+        });
+        for member in observed {
             self.remove_observer(member, observer, now);
         }
     }
@@ -260,10 +263,10 @@ impl Incidents {
 
     /// Returns all retained incidents and the number omitted.
     pub fn finish(&mut self, end: Time) -> (Vec<RawIncident>, u64) {
-        for (member, incident) in std::mem::take(&mut self.open).iter_mut() {
+        std::mem::take(&mut self.open).for_each(|member, incident| {
             incident.count_held_time(end);
             self.keep(member, incident, None);
-        }
+        });
         (self.worst.finish(), self.worst.dropped)
     }
 }

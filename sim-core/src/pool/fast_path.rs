@@ -15,7 +15,6 @@ use wavetank_protocol::{
     NEVER, Time,
     prefetch::prefetch,
     swim::{IdleProbe, Node},
-    view::View,
 };
 
 use super::{
@@ -55,7 +54,7 @@ impl Pool<'_> {
                 next_timeout.map_or((until, Class::Script), |timeout| (timeout.0, Class::Timer));
             if let Some(event) = self.kernel.queue.pop_before(end, class) {
                 debug_assert!(event.time >= self.kernel.now, "popped key went backwards");
-                self.prefetch_upcoming();
+                self.prefetch_upcoming(event);
                 return Some(event);
             }
             let (time, slot) = next_timeout?;
@@ -115,17 +114,16 @@ impl Pool<'_> {
     /// Prefetches the data that upcoming events will read: first their hosts, then the data that
     /// the hosts point to.
     #[inline]
-    fn prefetch_upcoming(&mut self) {
+    fn prefetch_upcoming(&mut self, current: Event) {
         let queue = &self.kernel.queue;
         if queue.has_just_opened_window() && self.nodes.len() > MAX_CACHED_HOSTS {
             for event in (0..SLOT_PREFETCH_DISTANCE).map_while(|ahead| queue.upcoming(ahead)) {
                 self.prefetch_host(event);
             }
         }
-        let queued = self.kernel.metrics.levels.queued();
-        if queued > 0 {
-            if queued > LONG_QUEUE * self.nodes.len() as u64 {
-                return self.prefetch_for_long_queues();
+        if self.kernel.metrics.levels.queued() > 0 {
+            if self.has_long_queues() {
+                return self.prefetch_for_long_queues(current);
             }
             self.prefetch_accused();
         }
@@ -153,49 +151,56 @@ impl Pool<'_> {
         }
     }
 
+    /// Returns whether the average broadcast queue is long.
+    #[inline]
+    pub(super) fn has_long_queues(&self) -> bool {
+        self.kernel.metrics.levels.queued() > LONG_QUEUE * self.nodes.len() as u64
+    }
+
     /// Prefetches for the next four events. With long queues, each event reads much of its node and
     /// takes longer than a memory fetch. Each stage follows the pointers that the one before fetched.
     #[inline(never)]
-    fn prefetch_for_long_queues(&mut self) {
-        let events: [_; 4] = self.kernel.queue.lookahead();
-        // The first events of a window have had no earlier stages.
+    fn prefetch_for_long_queues(&mut self, current: Event) {
+        let [first, second, third, fourth] = self.kernel.queue.lookahead();
+        let events = [Some(current), first, second, third, fourth];
+        // The first events of a window have missed the earlier stages.
         let is_new = self.kernel.queue.has_just_opened_window();
-        for (ahead, event) in events.into_iter().enumerate().rev() {
-            let Some(Event { time, class, payload }) = event else { continue };
-            let slot = Endpoint::from_payload(payload).slot();
-            let block =
-                (class == Class::Arrival && payload & CONNECTION == 0).then(|| block_of(payload));
-            if ahead == 3 || is_new {
-                prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
-                prefetch(&self.nodes, slot.index(), usize::MAX);
-                self.kernel.metrics.levels.prefetch(slot);
-                self.views.prefetch(slot);
-                self.prefetch_delegate_entries(slot);
-                if let Some(block) = block {
-                    self.kernel.arena.prefetch(block, FULL_PACKET_WORDS);
-                }
-                if ahead == 3 {
-                    continue;
-                }
+        let stage = |ahead: usize| {
+            events[if is_new { 0 } else { ahead }..=ahead].iter().flatten().map(|event| {
+                let is_packet = event.class == Class::Arrival && event.payload & CONNECTION == 0;
+                let block = is_packet.then(|| block_of(event.payload));
+                (Endpoint::from_payload(event.payload).slot(), event.time, block)
+            })
+        };
+        for (slot, _, block) in stage(4) {
+            prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
+            prefetch(&self.nodes, slot.index(), usize::MAX);
+            self.kernel.metrics.levels.prefetch(slot);
+            self.views.prefetch(slot);
+            self.prefetch_delegate_entries(slot);
+            if let Some(block) = block {
+                self.kernel.arena.prefetch(block, FULL_PACKET_WORDS);
             }
+        }
+        for (slot, ..) in stage(3) {
+            let Some(Some(node)) = self.nodes.get(slot.index()) else { continue };
+            node.prefetch_pointees();
+            self.prefetch_delegate(slot, usize::MAX);
+        }
+        for (slot, time, block) in stage(2) {
             let Some(Some(node)) = self.nodes.get(slot.index()) else { continue };
             let words = block.map(|block| self.kernel.arena.get(block));
-            let states = words.into_iter().flat_map(packet::member_states);
-            let interner = &self.world.interner;
-            match ahead {
-                2 => {
-                    node.prefetch_pointees();
-                    self.prefetch_delegate(slot, usize::MAX);
-                    states.for_each(|state| interner.prefetch_state(state));
-                }
-                1 => {
-                    let has_primary = |words| packet::gossip_messages(words).is_none();
-                    node.prefetch_lists(words.map_or(node.sends_at(time), has_primary));
-                    self.prefetch_delegate_queues(slot);
-                    let view = self.views.view(slot);
-                    states.for_each(|state| view.prefetch(interner.state(state).member));
-                }
-                _ => node.prefetch_expiries(&self.views.view(slot), time),
+            let has_primary = |words| packet::gossip_messages(words).is_none();
+            self.prefetch_delegate_queues(slot);
+            node.prefetch_lists(words.map_or(node.sends_at(time), has_primary));
+            if let (Some(words), Some(table)) = (words, self.views.private_table(slot)) {
+                let member = |state| self.world.interner.state(state).member;
+                packet::member_states(words).for_each(|state| table.prefetch(member(state)));
+            }
+        }
+        for (slot, time, _) in stage(1) {
+            if let Some(Some(node)) = self.nodes.get(slot.index()) {
+                node.prefetch_expiries(&self.views.view(slot), time);
             }
         }
     }

@@ -151,6 +151,8 @@ pub fn empty_pool<'p>(
         nodes,
         delegates: (0..if has_delegates { slots } else { 0 }).map(|_| Delegate::None).collect(),
         next_sample: if has_delegates { Time::ZERO } else { NEVER },
+        huge_heap: wavetank_protocol::prefetch::HugeHeap::default(),
+        next_huge_pages: Time::ZERO,
         next_compaction: Time::ZERO,
         views,
         slot_of,

@@ -263,7 +263,7 @@ impl Views {
 
     /// Returns a slot's private table, if it has one.
     #[inline]
-    fn private_table(&self, slot: Slot) -> Option<&PlainTable> {
+    pub(crate) fn private_table(&self, slot: Slot) -> Option<&PlainTable> {
         if !self.is_expanded && (self.private_count == 0 || self.has_row(slot)) {
             return None;
         }
@@ -297,6 +297,11 @@ impl Views {
                 self.convert_to_row(slot);
             }
         }
+    }
+
+    /// Returns the addresses of the private tables.
+    pub fn heap_addresses(&self) -> impl Iterator<Item = usize> {
+        self.private_tables.iter().flatten().map(|private| private.table.address())
     }
 
     /// Returns whether every node has a private table for now.
@@ -437,13 +442,19 @@ impl Views {
     }
 
     /// Sets a member's state in a slot's view.
+    #[inline]
     pub fn set(&mut self, slot: Slot, member: MemberId, state: MemberStateId) {
         if self.baseline.len() <= member.index() {
             self.baseline.resize(member.index() + 1, Baseline::UNKNOWN);
         }
         if self.is_expanded {
-            return self.private_mut(slot).table.set(member, state);
+            self.private_mut(slot).table.set(member, state);
+        } else {
+            self.set_against_baseline(slot, member, state);
         }
+    }
+
+    fn set_against_baseline(&mut self, slot: Slot, member: MemberId, state: MemberStateId) {
         let baseline = self.baseline[member.index()];
         if !self.has_row(slot) {
             let private = self.private_mut(slot);

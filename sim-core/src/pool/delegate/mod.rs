@@ -56,6 +56,15 @@ pub enum Delegate {
 }
 
 impl Delegate {
+    /// Returns the address of the delegate's state, if there is one.
+    pub fn heap_address(&self) -> Option<usize> {
+        match self {
+            Self::None => None,
+            Self::Serf(serf) => Some((&raw const **serf).addr()),
+            Self::App(app) => Some((&raw const **app).addr()),
+        }
+    }
+
     /// Creates the delegate for a non-Serf node from its application, if any. `converged` is set if
     /// the node starts in a converged cluster.
     fn app(

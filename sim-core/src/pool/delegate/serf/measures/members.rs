@@ -178,24 +178,24 @@ impl Members {
         now: Time,
         reach: impl Fn(Slot, MemberId) -> Option<Slot>,
     ) {
-        for (member, failed) in self.failed.iter_mut() {
+        self.failed.for_each(|member, failed| {
             if let Some(slot) = failed.observers.iter().find_map(|observer| reach(observer, member))
             {
                 failed.reachable.get_or_insert_with(|| (now, slot, occurrence.to_owned()));
             }
-        }
+        });
     }
 
     /// Handles a reachability change. A member becomes unreachable if it is partitioned from every
     /// node that considers it failed.
     pub fn partitions_changed(&mut self, now: Time, is_partitioned: impl Fn(Slot, Slot) -> bool) {
-        for (member, failed) in self.failed.iter_mut() {
+        self.failed.for_each(|member, failed| {
             if let Some((_, slot, _)) = failed.reachable
                 && failed.observers.iter().all(|observer| is_partitioned(observer, slot))
             {
                 self.samples.extend(failed.give_up(member, now));
             }
-        }
+        });
     }
 
     /// Records that a process stopped. Its view no longer counts, and it is no longer reachable.
@@ -214,11 +214,11 @@ impl Members {
     /// again. A sample has no value if the member was reachable but no node marked it alive.
     pub fn finish(&mut self) -> Vec<Reconnection> {
         let mut all = std::mem::take(&mut self.samples);
-        for (member, failed) in self.failed.iter_mut() {
+        self.failed.for_each(|member, failed| {
             if let Some((since, _, occurrence)) = failed.reachable.take() {
                 all.push((member, None, sample(occurrence, since, None)));
             }
-        }
+        });
         all
     }
 }

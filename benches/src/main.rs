@@ -109,7 +109,7 @@ fn main() {
     }
 
     if is_wanted(Benchmark::Trouble) {
-        for case in &trouble::CASES[..if options.quick { 1 } else { 4 }] {
+        for case in &trouble::CASES[..if options.quick { 1 } else { trouble::CASES.len() }] {
             // This floor is `trouble::bare_loop`, which moves the same number of messages as
             // Wavetank.
             let wall = trouble::measure(case, SEED, effort.repetitions.min(3));

@@ -23,45 +23,65 @@ pub struct Case {
     pub nodes: u32,
     /// Number of affected nodes. Most messages are about these nodes.
     affected: u32,
+    /// The cluster's preset and nodes.
+    cluster: &'static str,
     /// The scenario lines that inject the faults.
     faults: &'static str,
 }
 
+impl Case {
+    fn plan(&self) -> Plan {
+        let Self { cluster, faults, .. } = self;
+        let text = format!(
+            "version: 1\nname: bench\nduration: {SECONDS}s\ncluster: {{{cluster}}}\n{faults}\n"
+        );
+        load(Source::new("bench", &text), &Overrides::default()).expect("it is valid").plan
+    }
+}
+
 /// Commonly simulated faults.
-pub const CASES: [Case; 4] = [
+pub const CASES: [Case; 5] = [
     Case {
         name: "split",
         nodes: 1000,
         affected: 1000,
+        cluster: "preset: memberlist-lan, nodes: 1000",
         faults: "timeline: [{at: 10s, for: 30s, partition: {groups: [{pick: 30%}, rest]}}]",
     },
     Case {
         name: "loss",
         nodes: 1000,
         affected: 1000,
+        cluster: "preset: memberlist-lan, nodes: 1000",
         faults: "network: {latency: 500us, loss: 25%}",
     },
     Case {
         name: "restart",
         nodes: 1000,
         affected: 1000,
+        cluster: "preset: memberlist-lan, nodes: 1000",
         faults: "timeline: [{at: {from: 10s, to: 20s}, restart: {nodes: all}}]",
     },
     Case {
         name: "crash",
         nodes: 10_000,
         affected: 100,
+        cluster: "preset: memberlist-lan, nodes: 10000",
         faults: "timeline: [{at: 10s, crash: {nodes: {pick: 1%}}}]",
+    },
+    Case {
+        name: "zone",
+        nodes: 3000,
+        affected: 3000,
+        cluster: "preset: consul-lan, groups: [{name: a, nodes: 1000, labels: {zone: a}}, \
+                  {name: b, nodes: 1000, labels: {zone: b}}, {name: c, nodes: 1000, labels: {zone: c}}]",
+        faults: "timeline: [{at: 10s, for: 30s, partition: {groups: [{zone: c}, rest]}}]",
     },
 ];
 
 /// Returns the wall seconds per simulated second for the bare loop and for Wavetank.
 pub fn measure(case: &Case, seed: u64, repetitions: usize) -> Vec<f64> {
-    let Case { nodes, affected, faults, .. } = *case;
-    let text = format!(
-        "version: 1\nname: bench\nduration: {SECONDS}s\ncluster: {{preset: memberlist-lan, nodes: {nodes}}}\n{faults}\n"
-    );
-    let plan = load(Source::new("bench", &text), &Overrides::default()).expect("it is valid").plan;
+    let (nodes, affected, plan) = (case.nodes, case.affected, case.plan());
     let (_, sent) = Simulation::run_watched(&plan, seed, Sent::default());
     medians(2, repetitions, |which| {
         let wall = timed(|| {
@@ -137,8 +157,9 @@ mod tests {
     fn all_messages_are_moved_and_all_cases_are_valid() {
         let sent = Sent { packets: 100, messages: 1234 };
         assert!(bare_loop((10, 5), &sent, 1) > 0);
-        for Case { nodes, affected, faults, .. } in CASES {
-            assert!(affected <= nodes && faults.contains(": "));
+        for case in CASES {
+            assert!(case.affected <= case.nodes);
+            assert_eq!(case.plan().cluster.slots(), case.nodes, "{}", case.name);
         }
     }
 }

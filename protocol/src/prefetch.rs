@@ -3,8 +3,11 @@
 //! Consecutive events involve different nodes, whose memory is rarely cached. Prefetching a few
 //! events ahead hides most of the latency, and huge pages reduce page table walks. Neither affects
 //! results.
+//!
+//! A CPU tracks about 20 cache misses at a time and drops further prefetches. A prefetch also stalls
+//! until its address is translated. Prefetch in bursts of 10 to 20 cache lines, with work in between.
 
-use std::ops::Range;
+use std::{hint::black_box, ops::Range};
 
 use rustc_hash::FxHashMap;
 
@@ -13,8 +16,8 @@ const CACHE_LINE: usize = 64;
 /// The smallest huge page size on most systems, in bytes.
 const PAGE: usize = 2 << 20;
 
-/// How many of a node's events to prefetch for before handling them. Their cache misses overlap.
-pub const BATCH: usize = 64;
+/// How many messages or events to prefetch for in one burst.
+pub const BATCH: usize = 8;
 
 /// Prefetches the first `lines` cache lines of an item.
 #[inline]
@@ -26,13 +29,12 @@ pub fn prefetch<T>(items: &[T], index: usize, lines: usize) {
     }
 }
 
-/// Prefetches a small item that may span two cache lines.
+/// Reads one item per cache line. This waits for the memory, but unlike a long burst of prefetches,
+/// it fetches every line.
 #[inline]
-pub fn prefetch_unaligned<T>(items: &[T], index: usize) {
-    let first = items.as_ptr().wrapping_add(index).cast::<i8>();
-    hint(first);
-    if size_of::<T>() > align_of::<T>() {
-        hint(first.wrapping_add(size_of::<T>() - 1));
+pub fn preload<T: Copy>(items: &[T]) {
+    for &item in items.iter().rev().step_by(CACHE_LINE / size_of::<T>()).chain(items.first()) {
+        black_box(item);
     }
 }
 

@@ -4,7 +4,7 @@
 //! Otherwise the table is a hash table with open addressing and linear probing. A lookup usually
 //! touches one cache line, which can be prefetched.
 
-use crate::prefetch::prefetch_unaligned;
+use crate::prefetch::prefetch;
 
 /// A value that can be stored in a [`Table`].
 pub(crate) trait TableValue: Copy {
@@ -88,8 +88,8 @@ impl<V: TableValue> Table<V> {
     #[inline]
     pub fn prefetch(&self, key: u32) {
         match &self.slots {
-            Slots::Direct(slots) => prefetch_unaligned(slots, key as usize),
-            Slots::Hashed(slots) => prefetch_unaligned(slots, home(slots, key)),
+            Slots::Direct(slots) => prefetch(slots, key as usize, 1),
+            Slots::Hashed(slots) => prefetch(slots, home(slots, key), 1),
         }
     }
 

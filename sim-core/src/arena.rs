@@ -80,12 +80,13 @@ impl Arena {
         self.words[block.offset as usize * MIN_BLOCK_WORDS] & DUPLICATE_BIT != 0
     }
 
-    /// Hints that the first `words` words of a block will be read soon.
+    /// Hints that a block will be read soon.
     #[inline]
-    pub fn prefetch(&self, block: Block, words: usize) {
-        let first = block.offset as usize * MIN_BLOCK_WORDS;
-        wavetank_protocol::prefetch::prefetch_all(
-            self.words.get(first..first + words).unwrap_or(&[]),
+    pub fn prefetch(&self, block: Block) {
+        wavetank_protocol::prefetch::prefetch(
+            &self.words,
+            block.offset as usize * MIN_BLOCK_WORDS,
+            1,
         );
     }
 

@@ -26,7 +26,7 @@ use smallvec::SmallVec;
 use super::{Broadcast, Budget, Cold, NOBODY, SortKey, UNIQUE};
 use crate::{
     message::Message,
-    prefetch::{prefetch, prefetch_all},
+    prefetch::{prefetch, prefetch_all, preload},
     table::{Table, round_capacity},
 };
 
@@ -37,8 +37,6 @@ const WORD: usize = u64::BITS as usize;
 const MAX_PREFETCHED_WORDS: usize = 128;
 /// The maximum number of tiers to prefetch. Nearly all reads hit the first few.
 const MAX_PREFETCHED_TIERS: usize = 4;
-/// The number of new lengths and tiers for which a compacted log has room.
-const SPARE_BITMAPS: usize = 2;
 
 /// A bitmap, identified by the index of its first word in `Log::bitmaps`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -168,7 +166,6 @@ impl Log {
         let (mut count, mut before_gap) = (0, 0);
         let Self { messages, entries, positions, bitmaps, .. } = self;
         let old_words = old_capacity.div_ceil(WORD);
-        prefetch_all(messages);
         positions.clear();
         for_each(&bitmaps[..old_words], bitmaps, |from| {
             let entry = entries[from];
@@ -183,11 +180,14 @@ impl Log {
         let gap = before_gap..before_gap + room;
         open_gap(messages, len, gap.clone(), Message::user(0));
         open_gap(entries, len, gap.clone(), Entry::default());
-        let (mut by_len, mut tiers) = (self.by_len.clone(), self.tiers.clone());
+        let calls = self.calls.iter().filter(|(from, _)| self.contains(QUEUED, **from));
+        self.calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
+        let Self { bitmaps, by_len, tiers, .. } = self;
+        let mut old: SmallVec<[u64; 2048]> = SmallVec::new();
+        old.extend_from_slice(bitmaps);
         let bitmap_words = capacity.div_ceil(WORD);
-        let mut bitmaps = Vec::with_capacity(round_capacity(
-            bitmap_words * (2 + by_len.len() + tiers.len() + SPARE_BITMAPS),
-        ));
+        bitmaps.clear();
+        bitmaps.reserve_exact(bitmap_words * (2 + by_len.len() + tiers.len()));
         // All positions outside the gap are queued.
         let below = |end: usize, word: usize| {
             let bits = end.saturating_sub(word * WORD).min(WORD);
@@ -200,26 +200,26 @@ impl Log {
             let first = bitmaps.len();
             bitmaps.resize(first + bitmap_words, 0);
             let new = &mut bitmaps[first..];
-            for_each(&self.bitmaps[..old_words], &self.bitmaps[bitmap.word(0)..], |from| {
+            for_each(&old[..old_words], &old[bitmap.word(0)..], |from| {
                 new[moved_to[from] as usize / WORD] |= 1 << (moved_to[from] % u64::BITS);
             });
             let used = || (0..new.len() as u32).filter(|&word| new[word as usize] != 0);
             let ends = used().next().zip(used().next_back());
             (Bitmap(first as u32), ends.map_or(NO_WORDS, |(start, last)| start..last + 1))
         };
-        let slow_path = copy(self.slow_path).0;
+        self.slow_path = copy(self.slow_path).0;
         by_len.retain(|(_, items)| {
             let words;
             (*items, words) = copy(*items);
             !words.is_empty()
         });
-        for tier in &mut tiers {
+        for tier in tiers {
             (tier.items, tier.words) = copy(tier.items);
         }
-        let calls = self.calls.iter().filter(|(from, _)| self.contains(QUEUED, **from));
-        self.calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
-        (self.gap, self.bitmaps, self.slow_path) = (gap, bitmaps, slow_path);
-        (self.by_len, self.tiers) = (by_len, tiers);
+        if capacity < old_capacity {
+            bitmaps.shrink_to_fit();
+        }
+        self.gap = gap;
     }
 
     /// Number of words of each bitmap.
@@ -427,11 +427,11 @@ impl Log {
         self.positions.prefetch(name);
     }
 
-    /// Prefetches the end of a range of a bitmap's words.
+    /// Returns the end of a range of a bitmap's words.
     #[inline]
-    fn prefetch_words(&self, bitmap: Bitmap, words: Range<usize>) {
+    fn last_words(&self, bitmap: Bitmap, words: Range<usize>) -> &[u64] {
         let start = words.start.max(words.end.saturating_sub(MAX_PREFETCHED_WORDS));
-        prefetch_all(self.bitmaps.get(bitmap.word(start)..bitmap.word(words.end)).unwrap_or(&[]));
+        &self.bitmaps[bitmap.word(start)..bitmap.word(words.end)]
     }
 
     /// Prefetches one word of the bitmaps that do not belong to a tier.
@@ -444,27 +444,31 @@ impl Log {
     /// Prefetches the next item's slot and the bitmaps that track queued items.
     pub fn prefetch_for_insert(&self) {
         let next = self.gap.start;
-        self.prefetch_words(QUEUED, 0..self.words());
-        self.prefetch_lengths(next / WORD);
-        if let Some(tier) = self.tiers.first() {
-            prefetch(&self.bitmaps, tier.items.word(next / WORD), 1);
-        }
         for position in [next.saturating_sub(1), next + 7] {
             prefetch(&self.messages, position, 1);
             prefetch(&self.entries, position, 1);
         }
+        if let Some(tier) = self.tiers.first() {
+            prefetch(&self.bitmaps, tier.items.word(next / WORD), 1);
+        }
+        self.prefetch_lengths(next / WORD);
+        prefetch_all(self.last_words(QUEUED, 0..self.words()));
     }
 
-    /// Prefetches the first tiers and their newest messages.
+    /// Fetches the first tiers and their newest messages.
     pub fn prefetch_for_fill(&self) {
-        let mut before = usize::MAX;
         let tiers = self.tiers.iter().filter(|tier| !tier.words.is_empty());
-        for Tier { items, words } in tiers.take(MAX_PREFETCHED_TIERS) {
-            let end = words.end as usize;
-            self.prefetch_words(*items, words.start as usize..end);
+        let tiers = tiers.take(MAX_PREFETCHED_TIERS);
+        prefetch(&self.messages, self.gap.start.saturating_sub(1), 1);
+        prefetch_all(self.last_words(QUEUED, 0..self.words()));
+        for Tier { items, words } in tiers.clone() {
+            preload(self.last_words(*items, words.start as usize..words.end as usize));
+        }
+        let mut before = 0;
+        for end in tiers.map(|tier| tier.words.end as usize) {
             if std::mem::replace(&mut before, end) != end {
                 self.prefetch_lengths(end - 1);
-                let end = (end * WORD).min(self.gap.start.max((end - 1) * WORD));
+                let end = self.gap.start.clamp((end - 1) * WORD, end * WORD);
                 prefetch_all(&self.messages[end.saturating_sub(WORD)..end]);
             }
         }

@@ -9,7 +9,7 @@ use super::{SerfOutbox, lamport::LTime, status::Status};
 use crate::{
     intern::{IdSet, InternTable, LiveIds},
     member::{AttributesId, Interner, MemberId, MemberStateId},
-    prefetch::prefetch_unaligned,
+    prefetch::prefetch,
     rng::Rng,
     serf::wire::len,
     swim::{Env, Includes},
@@ -113,14 +113,14 @@ impl SwapRemoveList {
     #[inline]
     pub(super) fn prefetch_position(&self, member: MemberId) {
         self.positions.prefetch(member.0);
-        prefetch_unaligned(&self.list, self.list.len());
+        prefetch(&self.list, self.list.len().wrapping_sub(1), 1);
     }
 
     /// Prefetches the memory needed to take a member, if `earlier` others are taken before it.
     #[inline]
     pub(super) fn prefetch_for_take(&self, member: MemberId, earlier: usize) {
         if let Some(&position) = self.positions.get(member.0) {
-            prefetch_unaligned(&self.list, position as usize);
+            prefetch(&self.list, position as usize, 1);
         }
         if let Some(moved) = self.list.iter().nth_back(earlier) {
             self.positions.prefetch(moved.member.0);

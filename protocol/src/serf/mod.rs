@@ -405,7 +405,7 @@ impl<V: View, O: SerfOutbox> Agent<'_, V, O> {
     #[inline(never)]
     fn process_swim_events(&mut self, events: &[swim::Event]) {
         self.serf.timers_dirty = true;
-        for batch in events.chunks(prefetch::BATCH) {
+        for batch in events.chunks(2 * prefetch::BATCH) {
             self.prefetch_state_changes(batch);
             for &event in batch {
                 self.handle_swim_event(event);

@@ -127,6 +127,7 @@ impl Node {
         if is_blocked || self.nothing_to_gossip(env) || !env.out.try_begin_gossip() {
             return;
         }
+        self.queue.prefetch_for_fill();
         let mut targets = std::mem::take(&mut env.world.scratch.selected);
         targets.clear();
         self.select(env, env.config.gossip_nodes, Candidates::Gossip, &mut targets);
@@ -252,6 +253,7 @@ impl Node {
             self.send_packet(env, to, OutgoingPacket::new(primary, &[]));
             return;
         }
+        self.queue.prefetch_for_fill();
         let config = env.config;
         let encryption = if config.gossip_verify_outgoing { config.encrypt_overhead() } else { 0 };
         let len = env.world.sizes.primary_len(&env.world.interner, self.me(), primary);

@@ -14,9 +14,6 @@ use crate::{
     view::View,
 };
 
-/// How many timers after the due ones [`Node::prefetch_expiries`] covers. Many are stale.
-const LATER_TIMERS: usize = 4;
-
 /// The origin of an alive message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
@@ -74,23 +71,11 @@ impl Node {
         prefetch_all(self.relayed_pings.as_slices().0);
     }
 
-    /// Prefetches the node's record of a member and the position of its broadcast.
+    /// Prefetchs the node's record of a member and the position of its broadcast.
     #[inline]
     pub(super) fn prefetch_member(&self, member: MemberId) {
         self.non_alive.prefetch(member);
         self.queue.prefetch_member(member);
-    }
-
-    /// Prefetches the ends of the broadcast queue and the first suspicion timers. `sends` is whether
-    /// the node's next input is expected to make it send packets. Reads the memory that
-    /// [`Self::prefetch_pointees`] fetches.
-    #[inline]
-    pub fn prefetch_lists(&self, sends: bool) {
-        self.queue.prefetch_for_push();
-        self.non_alive.prefetch_timers();
-        if sends {
-            self.queue.prefetch_for_fill();
-        }
     }
 
     /// Returns the address of the node's broadcasts, to find the heap memory that nodes use.
@@ -98,37 +83,32 @@ impl Node {
         self.queue.address()
     }
 
-    /// Returns whether a wakeup at `now` makes the node gossip or probe.
+    /// Returns whether a suspicion may expire by `now`.
     #[inline]
-    pub fn sends_at(&self, now: Time) -> bool {
-        self.next_gossip_tick.min(self.next_probe_tick) <= now
+    pub fn may_expire_by(&self, now: Time) -> bool {
+        self.non_alive.next_deadline() <= now
     }
 
-    /// Prefetches the memory for the suspicions that expire by `now`, and for the next timers, which
-    /// are checked afterward. Reads the memory that [`Self::prefetch_lists`] fetches.
-    #[inline]
-    pub fn prefetch_expiries(&self, view: &impl View, now: Time) {
-        if self.non_alive.next_deadline() > now {
+    /// Prefetchs the memory for the suspicions that are due, and the records for the next timers,
+    /// which are checked afterward.
+    pub(super) fn prefetch_expiries<V: View, O: Outbox>(&self, env: &mut Env<'_, V, O>) {
+        if !self.may_expire_by(env.now) {
             return;
         }
-        let mut later = 0;
         for (at, member) in self.non_alive.timers().take(prefetch::BATCH) {
             self.non_alive.prefetch(member);
-            if at <= now {
+            if at <= env.now {
                 self.queue.prefetch_member(member);
-                view.prefetch(member);
-            } else {
-                later += 1;
-                if later == LATER_TIMERS {
-                    break;
-                }
+                env.view.prefetch(member);
+                env.out.prefetch_member(member);
             }
         }
+        self.queue.prefetch_for_push();
     }
 
     /// Handles a packet's messages: alive messages first, and each group in reverse order.
     ///
-    /// Most messages have no effect. A first pass filters them out, and a second one prefetches for
+    /// Most messages have no effect. A first pass filters them out, and a second one prefetchs for
     /// the rest. Only an alive message can make a later, otherwise redundant message about the
     /// same member relevant.
     pub(super) fn handle_messages<V: View, O: Outbox>(
@@ -138,16 +118,25 @@ impl Node {
     ) {
         let mut news = std::mem::take(&mut env.world.scratch.news);
         news.clear();
-        let interner = &env.world.interner;
+        let (interner, held) = (&env.world.interner, &mut env.world.scratch.held);
+        for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
+            env.view.prefetch(interner.state(message.state_id()).member);
+        }
+        // Read the view in a loop of its own, so that the remaining cache misses overlap.
+        held.clear();
+        held.extend(messages.iter().map(|message| match message.kind() {
+            MessageKind::User => None,
+            _ => env.view.get(interner.state(message.state_id()).member),
+        }));
+        self.queue.prefetch_for_push();
         let mut with_alive_news = MemberFilter::default();
         for are_alive in [true, false] {
-            let is_next = |message: &&Message| (message.kind() == MessageKind::Alive) == are_alive;
-            for &message in messages.iter().rev().filter(is_next) {
+            let is_next =
+                |(message, _): &(&Message, _)| (message.kind() == MessageKind::Alive) == are_alive;
+            for (&message, &held) in messages.iter().zip(&*held).rev().filter(is_next) {
                 if message.kind() != MessageKind::User {
                     let member = interner.state(message.state_id()).member;
-                    if is_redundant(interner, env.view.get(member), message)
-                        && !with_alive_news.may_have(member)
-                    {
+                    if is_redundant(interner, held, message) && !with_alive_news.may_have(member) {
                         continue;
                     }
                     if are_alive {
@@ -157,7 +146,22 @@ impl Node {
                 news.push(message);
             }
         }
-        // Prefetches overlap only if there are few instructions between them.
+        let mut upcoming = news.chunks(prefetch::BATCH);
+        self.prefetch_news(env, upcoming.next().unwrap_or(&[]));
+        for batch in news.chunks(prefetch::BATCH) {
+            self.handle_message(env, batch[0]);
+            self.prefetch_news(env, upcoming.next().unwrap_or(&[]));
+            for &message in &batch[1..] {
+                self.handle_message(env, message);
+            }
+        }
+        env.world.scratch.news = news;
+    }
+
+    /// Prefetches the memory needed to accept these messages.
+    #[inline]
+    fn prefetch_news<V: View, O: Outbox>(&self, env: &mut Env<'_, V, O>, news: &[Message]) {
+        let interner = &env.world.interner;
         for message in news.iter().filter(|message| message.kind() != MessageKind::User) {
             let member = interner.state(message.state_id()).member;
             self.prefetch_member(member);
@@ -166,10 +170,6 @@ impl Node {
                 env.out.prefetch_member(member);
             }
         }
-        for &message in &news {
-            self.handle_message(env, message);
-        }
-        env.world.scratch.news = news;
     }
 
     /// Handles a gossiped message.

@@ -72,6 +72,7 @@ pub struct World<D: SharedDelegateData = ()> {
 #[derive(Debug, Default)]
 struct Scratch {
     messages: Vec<Message>,
+    held: Vec<Option<MemberStateId>>,
     news: Vec<Message>,
     selected: Vec<MemberId>,
     shuffle: Vec<MemberId>,
@@ -432,6 +433,7 @@ impl Node {
             return;
         }
         self.expire_relayed_pings(env);
+        self.prefetch_expiries(env);
         while self.non_alive.next_deadline() <= now {
             self.expire_suspicion(env);
         }

@@ -206,15 +206,6 @@ impl NonAliveMembers {
         prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
     }
 
-    /// Prefetches the first timers.
-    #[inline]
-    pub(super) fn prefetch_timers(&self) {
-        if let Some(cold) = &self.cold {
-            let timers = cold.timers.as_slices().0;
-            prefetch_all(&timers[..timers.len().min(8)]);
-        }
-    }
-
     /// Returns the timers, earliest first. Some may be stale.
     #[inline]
     pub(super) fn timers(&self) -> impl Iterator<Item = (Time, MemberId)> {

@@ -5,14 +5,12 @@ use super::{
     DialPurpose, Env, Event, JoinInitiator, Node, Outbox, RngPurpose, Source, StreamAction,
     StreamError, StreamEvent, StreamKind, StreamMessage, Via, handlers::Origin, probe::Candidates,
 };
-
-/// How many members ahead a merge prefetches the node's records.
-const MERGE_PREFETCH_DISTANCE: usize = 8;
 use crate::{
     formulas,
     intern::LiveIds,
     member::{AddressId, MemberId, Status},
     message::{Message, OutgoingPacket, Primary},
+    prefetch,
     rng::Rng,
     sizes::Contents,
     time::{NEVER, Nanos, Time},
@@ -420,7 +418,7 @@ impl Node {
         let mut suspects = self.non_alive.suspected_members().into_iter();
         env.view.differences(theirs, &mut suspects, &mut differences);
         for (index, &(member, id)) in differences.iter().enumerate() {
-            if let Some(&(upcoming, _)) = differences.get(index + MERGE_PREFETCH_DISTANCE) {
+            if let Some(&(upcoming, _)) = differences.get(index + prefetch::BATCH) {
                 self.prefetch_member(upcoming);
             }
             match id.status() {

@@ -12,7 +12,7 @@ use rustc_hash::FxHashSet;
 use wavetank_protocol::{
     Nanos, Time,
     member::{AttributesId, MemberId, MemberState, Status},
-    prefetch::prefetch_unaligned,
+    prefetch::prefetch,
 };
 
 use super::changes::ChangeKind;
@@ -39,6 +39,7 @@ pub struct Convergence {
 
 /// How the other active nodes see a member.
 #[derive(Clone, Copy, Debug, Default)]
+#[repr(align(32))]
 struct MemberTally {
     /// Number of nodes that see the member as alive or suspect.
     holders: u32,
@@ -80,7 +81,7 @@ impl Convergence {
     /// Prefetches a member's counts.
     #[inline]
     pub fn prefetch(&self, member: MemberId) {
-        prefetch_unaligned(&self.members, member.index());
+        prefetch(&self.members, member.index(), 1);
     }
 
     /// Sets whether a member is active. When deactivating a member, the caller must also remove its

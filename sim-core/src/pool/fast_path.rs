@@ -40,8 +40,6 @@ const RECORD_PREFETCH_DISTANCE: usize = 5;
 const MAX_CACHED_HOSTS: usize = 2000;
 /// Average number of queued broadcasts per node above which queues count as long.
 const LONG_QUEUE: u64 = 8;
-/// The typical size of a full gossip packet in the arena.
-const FULL_PACKET_WORDS: usize = 40;
 
 impl Pool<'_> {
     /// Pops the next event before `until` from the queue or the probe timeout FIFO.
@@ -114,7 +112,7 @@ impl Pool<'_> {
     /// Prefetches the data that upcoming events will read: first their hosts, then the data that
     /// the hosts point to.
     #[inline]
-    fn prefetch_upcoming(&mut self, current: Event) {
+    fn prefetch_upcoming(&self, current: Event) {
         let queue = &self.kernel.queue;
         if queue.has_just_opened_window() && self.nodes.len() > MAX_CACHED_HOSTS {
             for event in (0..SLOT_PREFETCH_DISTANCE).map_while(|ahead| queue.upcoming(ahead)) {
@@ -157,52 +155,44 @@ impl Pool<'_> {
         self.kernel.metrics.levels.queued() > LONG_QUEUE * self.nodes.len() as u64
     }
 
-    /// Prefetches for the next four events. With long queues, each event reads much of its node and
-    /// takes longer than a memory fetch. Each stage follows the pointers that the one before fetched.
+    /// Prefetches the whole node two events ahead. With long queues, each event reads much of its
+    /// node and takes longer than a memory fetch.
     #[inline(never)]
-    fn prefetch_for_long_queues(&mut self, current: Event) {
-        let [first, second, third, fourth] = self.kernel.queue.lookahead();
-        let events = [Some(current), first, second, third, fourth];
-        // The first events of a window have missed the earlier stages.
-        let is_new = self.kernel.queue.has_just_opened_window();
-        let stage = |ahead: usize| {
-            events[if is_new { 0 } else { ahead }..=ahead].iter().flatten().map(|event| {
-                let is_packet = event.class == Class::Arrival && event.payload & CONNECTION == 0;
-                let block = is_packet.then(|| block_of(event.payload));
-                (Endpoint::from_payload(event.payload).slot(), event.time, block)
-            })
-        };
-        for (slot, _, block) in stage(4) {
-            prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
+    fn prefetch_for_long_queues(&self, current: Event) {
+        if self.may_change_members(current) {
+            self.prefetch_delegate_pointees(slot_of(current));
+        }
+        // No earlier event has prefetched for the first events of a window.
+        let skipped = usize::from(!self.kernel.queue.has_just_opened_window());
+        for event in self.kernel.queue.lookahead::<2>().into_iter().skip(skipped).flatten() {
+            let slot = slot_of(event);
             prefetch(&self.nodes, slot.index(), usize::MAX);
+            prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
+            prefetch(&self.delegates, slot.index(), 1);
             self.kernel.metrics.levels.prefetch(slot);
             self.views.prefetch(slot);
-            self.prefetch_delegate_entries(slot);
-            if let Some(block) = block {
-                self.kernel.arena.prefetch(block, FULL_PACKET_WORDS);
-            }
         }
-        for (slot, ..) in stage(3) {
-            let Some(Some(node)) = self.nodes.get(slot.index()) else { continue };
-            node.prefetch_pointees();
-            self.prefetch_delegate(slot, usize::MAX);
+    }
+
+    /// Prefetches the data that the next event's node points to. This runs in the middle of the
+    /// current event, because the CPU would drop some of a single, longer burst of prefetches.
+    #[inline(never)]
+    pub(super) fn prefetch_next_pointees(&self) {
+        let [Some(event)] = self.kernel.queue.lookahead() else { return };
+        let Some(Some(node)) = self.nodes.get(slot_of(event).index()) else { return };
+        node.prefetch_pointees();
+        let lines = if self.may_change_members(event) { usize::MAX } else { 1 };
+        self.prefetch_delegate(slot_of(event), lines);
+        if event.class == Class::Arrival && event.payload & CONNECTION == 0 {
+            self.kernel.arena.prefetch(block_of(event.payload));
         }
-        for (slot, time, block) in stage(2) {
-            let Some(Some(node)) = self.nodes.get(slot.index()) else { continue };
-            let words = block.map(|block| self.kernel.arena.get(block));
-            let has_primary = |words| packet::gossip_messages(words).is_none();
-            self.prefetch_delegate_queues(slot);
-            node.prefetch_lists(words.map_or(node.sends_at(time), has_primary));
-            if let (Some(words), Some(table)) = (words, self.views.private_table(slot)) {
-                let member = |state| self.world.interner.state(state).member;
-                packet::member_states(words).for_each(|state| table.prefetch(member(state)));
-            }
-        }
-        for (slot, time, _) in stage(1) {
-            if let Some(Some(node)) = self.nodes.get(slot.index()) {
-                node.prefetch_expiries(&self.views.view(slot), time);
-            }
-        }
+    }
+
+    /// Predicts whether an event changes its node's view.
+    #[inline]
+    fn may_change_members(&self, event: Event) -> bool {
+        let node = self.nodes.get(slot_of(event).index()).and_then(Option::as_ref);
+        node.is_some_and(|node| event.class == Class::Arrival || node.may_expire_by(event.time))
     }
 
     /// Prefetches the record of the member suspected in an upcoming packet.
@@ -224,7 +214,7 @@ impl Pool<'_> {
         let slot = Endpoint::from_payload(payload).slot();
         prefetch(&self.kernel.hosts, slot.index(), 1);
         if class == Class::Arrival {
-            self.kernel.arena.prefetch(block_of(payload), 1);
+            self.kernel.arena.prefetch(block_of(payload));
             self.views.prefetch(slot);
         }
     }
@@ -235,6 +225,12 @@ impl Pool<'_> {
         Node::prefetch(&self.nodes, slot.index());
         self.prefetch_delegate(slot, 4);
     }
+}
+
+/// Returns the slot that a timer or an arrival is for.
+#[inline]
+fn slot_of(event: Event) -> Slot {
+    Endpoint::from_payload(event.payload).slot()
 }
 
 impl Kernel {

@@ -382,6 +382,9 @@ impl Pool<'_> {
     /// emitted.
     #[inline]
     pub(crate) fn after_call(&mut self, slot: Slot) {
+        if self.has_long_queues() {
+            self.prefetch_next_pointees();
+        }
         self.audit_sometimes(slot);
         let i = slot.index();
         let Some(node) = &self.nodes[i] else { return };

@@ -85,14 +85,6 @@ pub fn gossip_messages(words: &[u64]) -> Option<impl ExactSizeIterator<Item = Me
     (kind(words[0]) == 0).then_some(messages)
 }
 
-/// Returns the member states in a packet's alive, suspect and dead messages.
-#[inline]
-pub fn member_states(words: &[u64]) -> impl Iterator<Item = MemberStateId> {
-    let header = HEADER + usize::from(kind(words[0]) == 2);
-    let messages = words[header..].iter().map(|word| Message::from_word(*word));
-    messages.filter(|message| message.kind() != MessageKind::User).map(Message::state_id)
-}
-
 /// Returns the member state in a packet's first message, if that is a suspect message and the
 /// packet has no primary message.
 #[inline]

@@ -31,7 +31,7 @@ mod tests;
 use fixedbitset::FixedBitSet;
 use wavetank_protocol::{
     member::{AddressId, Interner, MemberId, MemberState, MemberStateId, Status},
-    prefetch::{advise_huge_pages, prefetch, prefetch_unaligned},
+    prefetch::{advise_huge_pages, prefetch},
     view::PlainTable,
 };
 
@@ -263,7 +263,7 @@ impl Views {
 
     /// Returns a slot's private table, if it has one.
     #[inline]
-    pub(crate) fn private_table(&self, slot: Slot) -> Option<&PlainTable> {
+    fn private_table(&self, slot: Slot) -> Option<&PlainTable> {
         if !self.is_expanded && (self.private_count == 0 || self.has_row(slot)) {
             return None;
         }
@@ -425,7 +425,7 @@ impl Views {
     #[inline]
     pub fn prefetch(&self, slot: Slot) {
         if self.is_expanded {
-            return prefetch_unaligned(&self.private_tables, slot.index());
+            return prefetch(&self.private_tables, slot.index(), 1);
         }
         let first = slot.index() * self.tiles_per_row;
         for word in (first..first + self.tiles_per_row).step_by(8) {

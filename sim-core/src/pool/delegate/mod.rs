@@ -159,19 +159,13 @@ impl Pool<'_> {
         }
     }
 
-    /// Prefetches the queues of the delegate on a slot.
+    /// Prefetches the memory that is read after the delegate on a slot has handled member events.
     #[inline]
-    pub(crate) fn prefetch_delegate_queues(&self, slot: Slot) {
-        if let Delegate::Serf(serf) = self.delegate(slot) {
+    pub(crate) fn prefetch_delegate_pointees(&self, slot: Slot) {
+        if let Delegate::Serf(serf) = self.delegate(slot)
+            && let Some(measures) = &self.kernel.metrics.delegates.serf
+        {
             serf.queues().prefetch();
-        }
-    }
-
-    /// Prefetches the pool's entries for the delegate on a slot.
-    #[inline]
-    pub(crate) fn prefetch_delegate_entries(&self, slot: Slot) {
-        prefetch(&self.delegates, slot.index(), 1);
-        if let Some(measures) = &self.kernel.metrics.delegates.serf {
             measures.periodic.prefetch(slot);
             self.kernel.delegates.serf.views.prefetch(slot);
         }

@@ -4,7 +4,7 @@
 
 use wavetank_protocol::{
     Nanos, Time,
-    prefetch::prefetch_unaligned,
+    prefetch::prefetch,
     serf::{coordinate::Coordinate, lamport::LTime},
 };
 
@@ -113,7 +113,7 @@ impl PeriodicSamples {
     #[inline]
     pub fn prefetch(&self, slot: Slot) {
         self.depths.iter().for_each(|depths| depths.prefetch(slot));
-        prefetch_unaligned(&self.clocks, slot.index());
+        prefetch(&self.clocks, slot.index(), 1);
     }
 
     /// Updates a node's queue depths (in `QueueName::ALL` order) and Lamport clocks.

@@ -26,7 +26,7 @@ pub use unmodeled::{Unmodeled, unmodeled};
 /// An idle node, including its slot, name and event queue entries. All `PER_` constants are in
 /// bytes.
 const PER_NODE: u64 = 1100;
-/// The record of a suspect at one observer: 24 bytes, and spare capacity.
+/// The record of a suspect at one observer: 20 bytes, spare capacity and its share of the views.
 const PER_SUSPICION: u64 = 44;
 /// A queued broadcast with its name.
 const PER_BROADCAST: u64 = 32;

@@ -108,9 +108,9 @@ impl Node {
 
     /// Handles a packet's messages: alive messages first, and each group in reverse order.
     ///
-    /// Most messages have no effect. A first pass filters them out, and a second one prefetchs for
-    /// the rest. Only an alive message can make a later, otherwise redundant message about the
-    /// same member relevant.
+    /// Most messages have no effect, and a first pass filters them out. Only an alive message can
+    /// make a later, otherwise redundant message about the same member relevant. The rest are handled
+    /// in batches, each of which prefetches for the next.
     pub(super) fn handle_messages<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,

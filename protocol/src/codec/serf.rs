@@ -332,7 +332,7 @@ pub(super) fn decode_state(directory: &mut dyn Directory, bytes: &[u8]) -> Optio
         let Some(member) = decode_member(directory, name) else { continue };
         let status = if left.binary_search(&member).is_ok() { Status::Left } else { Status::Alive };
         let record = Record { ltime: *ltime, attributes: Interner::NO_ATTRIBUTES, status };
-        table.set(member, directory.tables().serf.records.intern(record));
+        table.set(member, directory.tables().serf.records.intern(record, None));
     }
     let events =
         (0..).zip(&state.events).filter_map(|(slot, events)| Some((slot, events.as_ref()?)));

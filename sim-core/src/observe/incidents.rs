@@ -221,7 +221,7 @@ impl Incidents {
     pub fn stopped(&mut self, observer: Slot, now: Time) {
         let mut observed = Vec::new();
         self.open.for_each(|member, open| {
-            observed.extend(open.observers.contains(observer).then_some(member))
+            observed.extend(open.observers.contains(observer).then_some(member));
         });
         for member in observed {
             self.remove_observer(member, observer, now);

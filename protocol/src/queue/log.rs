@@ -26,18 +26,17 @@ use smallvec::SmallVec;
 use super::{Broadcast, Budget, Cold, NOBODY, SortKey, UNIQUE};
 use crate::{
     message::Message,
-    prefetch::{prefetch, prefetch_all},
-    table::{Table, TableRecord},
+    prefetch::{prefetch, prefetch_all, preload},
+    table::{Table, round_capacity},
 };
 
 /// Number of items in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
 
-/// The maximum number of bitmap words to prefetch. More would evict each other from the cache.
-const MAX_PREFETCHED_WORDS: usize = 512;
-/// The maximum number of length bitmaps, and of tiers, to prefetch. Nearly all reads hit the first
-/// few.
-const MAX_PREFETCHED_BITMAPS: usize = 3;
+/// The maximum number of words to prefetch per bitmap. More would evict each other from the cache.
+const MAX_PREFETCHED_WORDS: usize = 128;
+/// The maximum number of tiers to prefetch. Nearly all reads hit the first few.
+const MAX_PREFETCHED_TIERS: usize = 4;
 
 /// A bitmap, identified by the index of its first word in `Log::bitmaps`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,22 +58,6 @@ impl Bitmap {
 struct Entry {
     id: u32,
     name: u32,
-}
-
-/// The position of the latest item with a given name. The item may no longer be queued.
-#[derive(Clone, Copy, Debug)]
-struct NameEntry {
-    name: u32,
-    position: u32,
-}
-
-impl TableRecord for NameEntry {
-    const VACANT: Self = Self { name: UNIQUE, position: 0 };
-
-    #[inline]
-    fn key(&self) -> u32 {
-        self.name
-    }
 }
 
 /// The items that share a transmit count.
@@ -123,7 +106,8 @@ pub(super) struct Log {
     gap: Range<usize>,
     /// Number of queued items.
     len: u32,
-    positions: Table<NameEntry>,
+    /// The position of the latest item with each name. The item may no longer be queued.
+    positions: Table<u32>,
     /// The words of all bitmaps.
     bitmaps: Vec<u64>,
     /// Items that need individual handling when sent: either a call is waiting for them, or a
@@ -133,6 +117,27 @@ pub(super) struct Log {
     by_len: SmallVec<[(u32, Bitmap); 10]>,
     /// Tiers, indexed by transmit count.
     tiers: SmallVec<[Tier; 16]>,
+}
+
+/// Calls `visit` with each position that is set in both bitmaps, in ascending order.
+#[inline]
+fn for_each(queued: &[u64], bitmap: &[u64], mut visit: impl FnMut(usize)) {
+    for (word, (queued, items)) in queued.iter().zip(bitmap).enumerate() {
+        let mut items = queued & items;
+        while items != 0 {
+            visit(word * WORD + items.trailing_zeros() as usize);
+            items &= items - 1;
+        }
+    }
+}
+
+/// Keeps the first `len` items of a list, and inserts `vacant` items at the positions in `gap`.
+fn open_gap<T: Copy>(list: &mut Vec<T>, len: usize, gap: Range<usize>, vacant: T) {
+    list.truncate(len);
+    list.reserve_exact(gap.len());
+    list.resize(len + gap.len(), vacant);
+    list[gap.start..].rotate_right(gap.len());
+    list.shrink_to_fit();
 }
 
 impl Log {
@@ -146,64 +151,75 @@ impl Log {
         log
     }
 
-    /// Compacts the log, leaving a gap of `room` positions where an item with ID `new_id` belongs.
+    /// Compacts the log, leaving a gap of about `room` positions where an item with ID `new_id`
+    /// belongs.
     #[inline(never)]
     fn rewrite(&mut self, new_id: u32, room: usize) {
-        let capacity = self.len as usize + room;
-        let mut positions = std::mem::take(&mut self.positions);
+        let (len, old_capacity) = (self.len as usize, self.entries.len());
+        // Keep the allocations if they are about the right size.
+        let is_close = (len + room * 3 / 4..=len + 2 * room).contains(&old_capacity);
+        let capacity = if is_close { old_capacity } else { round_capacity(len + room) };
+        let room = capacity - len;
+        let mut buffer: SmallVec<[u32; 4096]> = SmallVec::new();
+        buffer.resize(old_capacity, 0);
+        let moved_to = &mut buffer[..];
+        let (mut count, mut before_gap) = (0, 0);
+        let Self { messages, entries, positions, bitmaps, .. } = self;
+        let old_words = old_capacity.div_ceil(WORD);
         positions.clear();
-        let mut messages = vec![Message::user(0); capacity];
-        let mut entries = vec![Entry::default(); capacity];
-        let (mut moved_to, mut count, mut before_gap) = (vec![0; self.entries.len()], 0, 0);
-        self.for_each(QUEUED, |from| {
-            let entry = self.entries[from];
+        for_each(&bitmaps[..old_words], bitmaps, |from| {
+            let entry = entries[from];
             let to = if entry.id <= new_id { count } else { count + room };
-            (messages[to], entries[to], moved_to[from]) = (self.messages[from], entry, to as u32);
+            (messages[count], entries[count], moved_to[from]) = (messages[from], entry, to as u32);
             if entry.name != UNIQUE {
-                positions.insert(NameEntry { name: entry.name, position: to as u32 });
+                positions.insert(entry.name, to as u32);
             }
             before_gap += usize::from(entry.id <= new_id);
             count += 1;
         });
-        let (mut by_len, mut tiers) = (self.by_len.clone(), self.tiers.clone());
+        let gap = before_gap..before_gap + room;
+        open_gap(messages, len, gap.clone(), Message::user(0));
+        open_gap(entries, len, gap.clone(), Entry::default());
+        let calls = self.calls.iter().filter(|(from, _)| self.contains(QUEUED, **from));
+        self.calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
+        let Self { bitmaps, by_len, tiers, .. } = self;
+        let mut old: SmallVec<[u64; 2048]> = SmallVec::new();
+        old.extend_from_slice(bitmaps);
         let bitmap_words = capacity.div_ceil(WORD);
-        let mut bitmaps = Vec::with_capacity(bitmap_words * (2 + by_len.len() + tiers.len()));
-        // Returns the new bitmap and the range of its nonempty words.
-        let mut copy = |bitmap| {
-            let (first, mut words) = (bitmaps.len(), NO_WORDS);
-            bitmaps.resize(first + bitmap_words, 0);
-            self.for_each(bitmap, |from| {
-                let word = moved_to[from] / u64::BITS;
-                bitmaps[first + word as usize] |= 1 << (moved_to[from] % u64::BITS);
-                words = words.start.min(word)..word + 1;
-            });
-            (Bitmap(first as u32), words)
+        bitmaps.clear();
+        bitmaps.reserve_exact(bitmap_words * (2 + by_len.len() + tiers.len()));
+        // All positions outside the gap are queued.
+        let below = |end: usize, word: usize| {
+            let bits = end.saturating_sub(word * WORD).min(WORD);
+            ((1_u128 << bits) - 1) as u64
         };
-        copy(QUEUED);
-        let slow_path = copy(self.slow_path).0;
+        let queued = |word| below(capacity, word) ^ below(gap.end, word) ^ below(gap.start, word);
+        bitmaps.extend((0..bitmap_words).map(queued));
+        // Returns the new bitmap and the range of its nonempty words.
+        let mut copy = |bitmap: Bitmap| {
+            let first = bitmaps.len();
+            bitmaps.resize(first + bitmap_words, 0);
+            let new = &mut bitmaps[first..];
+            for_each(&old[..old_words], &old[bitmap.word(0)..], |from| {
+                new[moved_to[from] as usize / WORD] |= 1 << (moved_to[from] % u64::BITS);
+            });
+            let used = || (0..new.len() as u32).filter(|&word| new[word as usize] != 0);
+            let ends = used().next().zip(used().next_back());
+            (Bitmap(first as u32), ends.map_or(NO_WORDS, |(start, last)| start..last + 1))
+        };
+        self.slow_path = copy(self.slow_path).0;
         by_len.retain(|(_, items)| {
             let words;
             (*items, words) = copy(*items);
             !words.is_empty()
         });
-        for tier in &mut tiers {
+        for tier in tiers {
             (tier.items, tier.words) = copy(tier.items);
         }
-        let calls = self.calls.iter().filter(|(from, _)| self.contains(QUEUED, **from));
-        let calls = calls.map(|(from, call)| (moved_to[*from] as usize, *call)).collect();
-        let (gap, len) = (before_gap..before_gap + room, self.len);
-        *self = Self {
-            messages,
-            entries,
-            calls,
-            gap,
-            len,
-            positions,
-            bitmaps,
-            slow_path,
-            by_len,
-            tiers,
-        };
+        if capacity < old_capacity {
+            bitmaps.shrink_to_fit();
+        }
+        self.gap = gap;
     }
 
     /// Number of words of each bitmap.
@@ -231,15 +247,9 @@ impl Log {
         self.bitmaps[bitmap.word(position / WORD)] |= 1 << (position % WORD);
     }
 
-    /// Calls `visit` with the position of each queued item in `bitmap`, in ascending order.
-    fn for_each(&self, bitmap: Bitmap, mut visit: impl FnMut(usize)) {
-        for word in 0..self.words() {
-            let mut items = self.bitmaps[QUEUED.word(word)] & self.bitmaps[bitmap.word(word)];
-            while items != 0 {
-                visit(word * WORD + items.trailing_zeros() as usize);
-                items &= items - 1;
-            }
-        }
+    /// Returns the address of the messages.
+    pub fn address(&self) -> usize {
+        self.messages.as_ptr().addr()
     }
 
     /// Returns the number of queued items.
@@ -276,7 +286,7 @@ impl Log {
         self.messages[position] = message;
         self.entries[position] = Entry { id, name };
         if name != UNIQUE {
-            self.positions.insert(NameEntry { name, position: position as u32 });
+            self.positions.insert(name, position as u32);
         }
         let index = self.by_len.partition_point(|(longer, _)| *longer > len);
         if self.by_len.get(index).is_none_or(|(other, _)| *other != len) {
@@ -351,7 +361,7 @@ impl Log {
             self.len -= 1;
             self.write(self.gap.start, item);
             self.gap.start += 1;
-        } else if self.positions.get(name).is_some_and(|last| last.position as usize == position) {
+        } else if self.positions.get(name) == Some(&(position as u32)) {
             self.positions.remove(name);
         }
     }
@@ -403,7 +413,7 @@ impl Log {
     /// [`NOBODY`]), or `None` if no such item is queued.
     #[inline]
     pub fn invalidate(&mut self, name: u32) -> Option<u32> {
-        let position = self.positions.get(name)?.position as usize;
+        let position = *self.positions.get(name)? as usize;
         if !self.contains(QUEUED, position) {
             return None;
         }
@@ -417,34 +427,50 @@ impl Log {
         self.positions.prefetch(name);
     }
 
-    /// Prefetches the next item's slot and the bitmaps that track queued items.
-    pub fn prefetch_for_insert(&self) {
-        prefetch_all(&self.bitmaps[..2 * self.words()]);
-        prefetch(&self.messages, self.gap.start, 1);
-        prefetch(&self.entries, self.gap.start, 1);
-        let first_tier = self.tiers.first().map(|tier| tier.items);
-        for items in self
-            .by_len
-            .iter()
-            .take(MAX_PREFETCHED_BITMAPS)
-            .map(|(_, items)| *items)
-            .chain(first_tier)
-        {
-            prefetch(&self.bitmaps, items.word(self.gap.start / WORD), 1);
-        }
+    /// Returns the end of a range of a bitmap's words.
+    #[inline]
+    fn last_words(&self, bitmap: Bitmap, words: Range<usize>) -> &[u64] {
+        let start = words.start.max(words.end.saturating_sub(MAX_PREFETCHED_WORDS));
+        &self.bitmaps[bitmap.word(start)..bitmap.word(words.end)]
     }
 
-    /// Prefetches the bitmaps, up to a limit, and the newest messages in the first tiers.
+    /// Prefetches one word of the bitmaps that do not belong to a tier.
+    #[inline]
+    fn prefetch_lengths(&self, word: usize) {
+        prefetch(&self.bitmaps, self.slow_path.word(word), 1);
+        self.by_len.iter().for_each(|(_, items)| prefetch(&self.bitmaps, items.word(word), 1));
+    }
+
+    /// Prefetches the next item's slot and the bitmaps that track queued items.
+    pub fn prefetch_for_insert(&self) {
+        let next = self.gap.start;
+        for position in [next.saturating_sub(1), next + 7] {
+            prefetch(&self.messages, position, 1);
+            prefetch(&self.entries, position, 1);
+        }
+        if let Some(tier) = self.tiers.first() {
+            prefetch(&self.bitmaps, tier.items.word(next / WORD), 1);
+        }
+        self.prefetch_lengths(next / WORD);
+        prefetch_all(self.last_words(QUEUED, 0..self.words()));
+    }
+
+    /// Fetches the first tiers and their newest messages.
     pub fn prefetch_for_fill(&self) {
-        prefetch_all(&self.bitmaps[..self.bitmaps.len().min(MAX_PREFETCHED_WORDS)]);
-        let mut before = u32::MAX;
-        let words = self.tiers.iter().map(|tier| tier.words.end).filter(|end| *end > 0);
-        for end in words
-            .filter(|end| std::mem::replace(&mut before, *end) != *end)
-            .take(MAX_PREFETCHED_BITMAPS)
-        {
-            let end = self.messages.len().min(end as usize * WORD);
-            prefetch_all(&self.messages[end.saturating_sub(WORD)..end]);
+        let tiers = self.tiers.iter().filter(|tier| !tier.words.is_empty());
+        let tiers = tiers.take(MAX_PREFETCHED_TIERS);
+        prefetch(&self.messages, self.gap.start.saturating_sub(1), 1);
+        prefetch_all(self.last_words(QUEUED, 0..self.words()));
+        for Tier { items, words } in tiers.clone() {
+            preload(self.last_words(*items, words.start as usize..words.end as usize));
+        }
+        let mut before = 0;
+        for end in tiers.map(|tier| tier.words.end as usize) {
+            if std::mem::replace(&mut before, end) != end {
+                self.prefetch_lengths(end - 1);
+                let end = self.gap.start.clamp((end - 1) * WORD, end * WORD);
+                prefetch_all(&self.messages[end.saturating_sub(WORD)..end]);
+            }
         }
     }
 

@@ -6,11 +6,11 @@ use super::{
     timeouts::StageTimeout,
 };
 use crate::{
-    formulas,
     member::{Interner, MemberId, MemberState, MemberStateId, Status},
     message::{Message, MessageKind},
-    prefetch::prefetch_all,
+    prefetch::{self, prefetch_all},
     queue::{BroadcastName, Notify},
+    time::Time,
     view::View,
 };
 
@@ -33,8 +33,10 @@ pub fn is_redundant(interner: &Interner, held: Option<MemberStateId>, message: M
     let kind = message.kind();
     match held {
         _ if kind == MessageKind::User => false,
-        // By far the most frequent case.
-        Some(held) if held == message.state_id() => kind == MessageKind::Alive,
+        // By far the most frequent case: the incarnation and attributes are equal.
+        Some(held) if held.with_status(message.state_id().status()) == message.state_id() => {
+            kind == MessageKind::Alive || held.status().is_dead_or_left()
+        }
         Some(held) => {
             let (record, claim) = (interner.state(held), interner.state(message.state_id()));
             if kind == MessageKind::Alive {
@@ -69,44 +71,105 @@ impl Node {
         prefetch_all(self.relayed_pings.as_slices().0);
     }
 
+    /// Prefetchs the node's record of a member and the position of its broadcast.
+    #[inline]
+    pub(super) fn prefetch_member(&self, member: MemberId) {
+        self.non_alive.prefetch(member);
+        self.queue.prefetch_member(member);
+    }
+
+    /// Returns the address of the node's broadcasts, to find the heap memory that nodes use.
+    pub fn heap_address(&self) -> usize {
+        self.queue.address()
+    }
+
+    /// Returns whether a suspicion may expire by `now`.
+    #[inline]
+    pub fn may_expire_by(&self, now: Time) -> bool {
+        self.non_alive.next_deadline() <= now
+    }
+
+    /// Prefetchs the memory for the suspicions that are due, and the records for the next timers,
+    /// which are checked afterward.
+    pub(super) fn prefetch_expiries<V: View, O: Outbox>(&self, env: &mut Env<'_, V, O>) {
+        if !self.may_expire_by(env.now) {
+            return;
+        }
+        for (at, member) in self.non_alive.timers().take(prefetch::BATCH) {
+            self.non_alive.prefetch(member);
+            if at <= env.now {
+                self.queue.prefetch_member(member);
+                env.view.prefetch(member);
+                env.out.prefetch_member(member);
+            }
+        }
+        self.queue.prefetch_for_push();
+    }
+
     /// Handles a packet's messages: alive messages first, and each group in reverse order.
     ///
-    /// Most messages have no effect. A first pass filters them out and prefetches the memory that
-    /// the rest need. Only an alive message can make a later, otherwise redundant message about the
-    /// same member relevant.
+    /// Most messages have no effect, and a first pass filters them out. Only an alive message can
+    /// make a later, otherwise redundant message about the same member relevant. The rest are handled
+    /// in batches, each of which prefetches for the next.
     pub(super) fn handle_messages<V: View, O: Outbox>(
         &mut self,
         env: &mut Env<'_, V, O>,
         messages: &[Message],
     ) {
-        self.queue.prefetch_for_push();
         let mut news = std::mem::take(&mut env.world.scratch.news);
         news.clear();
-        let interner = &env.world.interner;
+        let (interner, held) = (&env.world.interner, &mut env.world.scratch.held);
+        for message in messages.iter().take_while(|message| message.kind() != MessageKind::User) {
+            env.view.prefetch(interner.state(message.state_id()).member);
+        }
+        // Read the view in a loop of its own, so that the remaining cache misses overlap.
+        held.clear();
+        held.extend(messages.iter().map(|message| match message.kind() {
+            MessageKind::User => None,
+            _ => env.view.get(interner.state(message.state_id()).member),
+        }));
+        self.queue.prefetch_for_push();
         let mut with_alive_news = MemberFilter::default();
         for are_alive in [true, false] {
-            let is_next = |message: &&Message| (message.kind() == MessageKind::Alive) == are_alive;
-            for &message in messages.iter().rev().filter(is_next) {
+            let is_next =
+                |(message, _): &(&Message, _)| (message.kind() == MessageKind::Alive) == are_alive;
+            for (&message, &held) in messages.iter().zip(&*held).rev().filter(is_next) {
                 if message.kind() != MessageKind::User {
                     let member = interner.state(message.state_id()).member;
-                    if is_redundant(interner, env.view.get(member), message)
-                        && !with_alive_news.may_have(member)
-                    {
+                    if is_redundant(interner, held, message) && !with_alive_news.may_have(member) {
                         continue;
                     }
                     if are_alive {
                         with_alive_news.insert(member);
                     }
-                    self.non_alive.prefetch(member);
-                    self.queue.prefetch_member(member);
                 }
                 news.push(message);
             }
         }
-        for &message in &news {
-            self.handle_message(env, message);
+        let mut upcoming = news.chunks(prefetch::BATCH);
+        self.prefetch_news(env, upcoming.next().unwrap_or(&[]));
+        for batch in news.chunks(prefetch::BATCH) {
+            self.handle_message(env, batch[0]);
+            self.prefetch_news(env, upcoming.next().unwrap_or(&[]));
+            for &message in &batch[1..] {
+                self.handle_message(env, message);
+            }
         }
         env.world.scratch.news = news;
+    }
+
+    /// Prefetches the memory needed to accept these messages.
+    #[inline]
+    fn prefetch_news<V: View, O: Outbox>(&self, env: &mut Env<'_, V, O>, news: &[Message]) {
+        let interner = &env.world.interner;
+        for message in news.iter().filter(|message| message.kind() != MessageKind::User) {
+            let member = interner.state(message.state_id()).member;
+            self.prefetch_member(member);
+            interner.prefetch_attributes(message.state_id());
+            if message.kind() != MessageKind::Suspect {
+                env.out.prefetch_member(member);
+            }
+        }
     }
 
     /// Handles a gossiped message.
@@ -157,7 +220,7 @@ impl Node {
         let record = old_record.unwrap_or_else(|| self.insert_record(env, a));
         let address = |b: MemberState| env.world.interner.attributes(b.attributes).address;
         let mut is_reclaimed = false;
-        if address(a) != address(record) {
+        if a.attributes != record.attributes && address(a) != address(record) {
             is_reclaimed = record.status == Status::Left
                 || record.status == Status::Dead && self.may_reclaim(env, a.member);
             if !is_reclaimed {
@@ -267,10 +330,8 @@ impl Node {
             return;
         }
         self.broadcast(env, BroadcastName::Member(s.member), message, Notify::None);
-        let new = MemberState { status: Status::Suspect, incarnation: s.incarnation, ..record };
-        let new = env.world.interner.intern_accepted(claim, new);
-        let limits = formulas::suspicion_limits(env.config, self.order.len());
-        let stage = env.world.timeouts.first_stage(limits);
+        let new = env.world.interner.intern_accepted(old, Status::Suspect, s.incarnation);
+        let stage = env.world.timeouts.first_stage(env.config, self.order.len());
         self.non_alive.start_suspicion(&env.world.timeouts, env.now, s.member, from, stage);
         self.timers_dirty = true;
         self.non_alive_filter.insert(s.member);
@@ -313,8 +374,7 @@ impl Node {
         let notify = if about_self { Notify::Call(LEAVE) } else { Notify::None };
         self.broadcast(env, BroadcastName::Member(d.member), Message::dead(claim, from), notify);
         let status = if from == d.member { Status::Left } else { Status::Dead };
-        let new = MemberState { status, incarnation: d.incarnation, ..record };
-        let new = env.world.interner.intern_accepted(claim, new);
+        let new = env.world.interner.intern_accepted(old, status, d.incarnation);
         self.non_alive.set_dead_or_left(&env.world.timeouts, d.member, Some(env.now), status);
         self.non_alive_filter.insert(d.member);
         self.update_record(env, Some(old), new, from, via);
@@ -348,14 +408,14 @@ impl Node {
     /// Declares the suspect with the earliest expired suspicion dead (`state.go: suspectNode`;
     /// memberlist 5.5).
     pub(super) fn expire_suspicion<V: View, O: Outbox>(&mut self, env: &mut Env<'_, V, O>) {
-        let suspicion =
+        let (member, suspicion) =
             self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
-        let (member, since) = (suspicion.member, suspicion.since());
-        let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
-        let record = env.world.interner.state(env.view.get(member).expect("a suspect is known"));
+        let since = suspicion.since();
+        let StageTimeout { confirmations, expected, .. } =
+            env.world.timeouts.get(suspicion.stage());
+        let held = env.view.get(member).expect("a suspect is known");
         env.out.emit(Event::SuspicionExpired { member, confirmations, expected, since });
-        let claim = env.world.interner.intern_accusation(member, Status::Dead, record.incarnation);
-        self.dead_node(env, claim, self.me(), Via::Own);
+        self.dead_node(env, held.with_status(Status::Dead), self.me(), Via::Own);
     }
 
     /// Replaces a member's record and updates the total record length.

@@ -5,7 +5,7 @@
 //! network partition, every node has one for each member on the other side. Records of dead and
 //! left members remain until the probe cursor wraps and they are reaped.
 
-use std::{cmp::Reverse, collections::BinaryHeap};
+use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
@@ -18,48 +18,61 @@ use crate::{
     intern::LiveIds,
     member::{MemberId, Status},
     prefetch::prefetch_all,
-    table::{Table, TableRecord},
+    table::{Table, TableValue},
     time::{NEVER, Nanos, Time},
 };
 
 /// The number of bits for the timestamp. The status is stored in the bits above.
 const SINCE_BITS: u32 = 62;
 const SINCE: u64 = (1 << SINCE_BITS) - 1;
+/// The number of bits for a reporter's ID, which is enough for four times the largest cluster.
+const ACCUSER_BITS: u32 = 23;
 /// A sentinel that matches every reporter, so all further suspect messages are ignored.
-const EVERYBODY: MemberId = MemberId(u32::MAX);
+const EVERYBODY: MemberId = MemberId((1 << ACCUSER_BITS) - 1);
 
 /// A member that is suspect, dead or left.
 #[derive(Clone, Copy, Debug)]
-#[repr(C)]
 pub(super) struct NonAliveMember {
-    pub(super) member: MemberId,
-    /// The first two members to report the suspicion, or the first one twice. This is enough for
-    /// the LAN preset, because the last expected confirmer does not need to be stored.
-    accusers: [MemberId; 2],
-    /// The suspicion's current stage.
-    pub(super) stage: Stage,
+    /// [`Self::accusers`] in the low bits, and [`Self::stage`] in the high bits.
+    suspicion: u64,
     /// The time of the last status change in the low bits, and the status in the high bits.
     since_and_status: u64,
 }
 
-impl TableRecord for NonAliveMember {
-    const VACANT: Self = Self {
-        member: MemberId(u32::MAX),
-        accusers: [EVERYBODY; 2],
-        stage: Stage::NONE,
-        since_and_status: 0,
-    };
+impl TableValue for NonAliveMember {
+    const VACANT: Self = Self { suspicion: u64::MAX, since_and_status: 0 };
 
     #[inline]
-    fn key(&self) -> u32 {
-        self.member.0
+    fn is_vacant(&self) -> bool {
+        self.since_and_status == 0
     }
 }
 
 impl NonAliveMember {
-    fn new(member: MemberId, status: Status, since: Time) -> Self {
+    fn new(status: Status, since: Time) -> Self {
         let since_and_status = (status as u64) << SINCE_BITS | since.0 & SINCE;
-        Self { member, since_and_status, ..Self::VACANT }
+        Self { since_and_status, ..Self::VACANT }
+    }
+
+    #[inline]
+    fn set_suspicion(&mut self, [first, second]: [MemberId; 2], stage: Stage) {
+        let fits = first.max(second) <= EVERYBODY && stage.0 < 1 << (64 - 2 * ACCUSER_BITS);
+        assert!(fits, "too many members or distinct suspicion timeouts");
+        let high = u64::from(stage.0) << ACCUSER_BITS | u64::from(second.0);
+        self.suspicion = high << ACCUSER_BITS | u64::from(first.0);
+    }
+
+    /// Returns the first two members to report the suspicion, or the first one twice. This is enough
+    /// for the LAN preset, because the last expected confirmer does not need to be stored.
+    #[inline]
+    fn accusers(&self) -> [MemberId; 2] {
+        [0, ACCUSER_BITS].map(|shift| MemberId((self.suspicion >> shift) as u32 & EVERYBODY.0))
+    }
+
+    /// Returns the suspicion's current stage.
+    #[inline]
+    pub(super) fn stage(&self) -> Stage {
+        Stage((self.suspicion >> (2 * ACCUSER_BITS)) as u32)
     }
 
     #[inline]
@@ -86,7 +99,8 @@ impl NonAliveMember {
     /// Returns the suspicion deadline, or `None` if the member is not suspect.
     #[inline]
     fn deadline(&self, timeouts: &Timeouts) -> Option<Time> {
-        (self.status() == Status::Suspect).then(|| self.since() + timeouts.get(self.stage).timeout)
+        (self.status() == Status::Suspect)
+            .then(|| self.since() + timeouts.get(self.stage()).timeout)
     }
 }
 
@@ -136,9 +150,9 @@ pub(super) struct NonAliveMembers {
 struct ColdState {
     /// The reporters that did not fit in each suspect's record.
     more_accusers: FxHashMap<MemberId, SmallVec<[MemberId; 4]>>,
-    /// Suspicion deadlines. When a suspicion ends or is shortened, its stale timer stays in the
-    /// heap until it reaches the top.
-    timers: BinaryHeap<Reverse<(Time, MemberId)>>,
+    /// Suspicion deadlines, earliest first. When a suspicion ends or is shortened, its stale timer
+    /// stays until it reaches the front.
+    timers: VecDeque<(Time, MemberId)>,
 }
 
 impl Default for NonAliveMembers {
@@ -176,7 +190,7 @@ impl NonAliveMembers {
             // Most bits would be set anyway, so skip the scan.
             return MemberFilter(u64::MAX);
         }
-        self.records.iter().for_each(|record| filter.insert(record.member));
+        self.records.iter().for_each(|(member, _)| filter.insert(MemberId(member)));
         filter
     }
 
@@ -190,6 +204,12 @@ impl NonAliveMembers {
     #[inline]
     pub(super) fn prefetch_pointees(&self) {
         prefetch_all(self.cold.as_deref().map_or(&[], std::slice::from_ref));
+    }
+
+    /// Returns the timers, earliest first. Some may be stale.
+    #[inline]
+    pub(super) fn timers(&self) -> impl Iterator<Item = (Time, MemberId)> {
+        self.cold.iter().flat_map(|cold| &cold.timers).copied()
     }
 
     /// Returns a member's record, or `None` if the member is alive or unknown.
@@ -235,8 +255,8 @@ impl NonAliveMembers {
         let mut members: Vec<_> = self
             .records
             .iter()
-            .filter(|record| wanted(record))
-            .map(|record| record.member)
+            .filter(|(_, record)| wanted(record))
+            .map(|(member, _)| MemberId(member))
             .collect();
         members.sort_unstable();
         members
@@ -244,7 +264,8 @@ impl NonAliveMembers {
 
     /// Adds the members that reported the current suspicions.
     pub(super) fn mark_live(&self, live: &mut LiveIds) {
-        let first = self.records.iter().flat_map(|record| record.accusers);
+        let first = self.records.iter().flat_map(|(_, record)| record.accusers());
+        let first = first.filter(|accuser| *accuser != EVERYBODY);
         let more = self.cold.iter().flat_map(|cold| cold.more_accusers.values().flatten());
         first.chain(more.copied()).for_each(|accuser| live.members.insert(accuser.0));
     }
@@ -267,22 +288,22 @@ impl NonAliveMembers {
 
     /// Returns a suspect whose deadline would be missed, if any. Used by audits.
     pub(super) fn suspect_without_timer(&self, timeouts: &Timeouts) -> Option<MemberId> {
-        let timers = || self.cold.iter().flat_map(|cold| &cold.timers).map(|timer| timer.0);
-        let is_covered = |record: &&NonAliveMember| {
+        let is_covered = |member, record: &NonAliveMember| {
             let has_timer =
-                || timers().any(|(at, of)| of == record.member && self.next_deadline <= at);
+                || self.timers().any(|(at, of)| of == MemberId(member) && self.next_deadline <= at);
             record.deadline(timeouts).is_none_or(|deadline| {
                 self.next_deadline <= self.horizon && self.horizon <= deadline || has_timer()
             })
         };
-        self.records.iter().find(|record| !is_covered(record)).map(|record| record.member)
+        let missed = self.records.iter().find(|&(member, record)| !is_covered(member, record));
+        missed.map(|(member, _)| MemberId(member))
     }
 
     /// Returns whether a suspect message about `member` from `from` has no effect: the member is
     /// dead or left, `from` already reported it, or the suspicion has all expected confirmations.
     #[inline]
     pub(super) fn ignores(&self, member: MemberId, from: MemberId) -> bool {
-        let Some(&NonAliveMember { accusers: [first, second], .. }) = self.get(member) else {
+        let Some([first, second]) = self.get(member).map(NonAliveMember::accusers) else {
             return false;
         };
         let has_accuser = |cold: &ColdState| {
@@ -305,8 +326,9 @@ impl NonAliveMembers {
     ) {
         let unconfirmed = timeouts.get(stage);
         let accusers = [if unconfirmed.is_last() { EVERYBODY } else { from }; 2];
-        let record = NonAliveMember::new(member, Status::Suspect, now);
-        self.records.insert(NonAliveMember { accusers, stage, ..record });
+        let mut record = NonAliveMember::new(Status::Suspect, now);
+        record.set_suspicion(accusers, stage);
+        self.records.insert(member.0, record);
         self.suspects += 1;
         self.schedule(now, now + unconfirmed.timeout, member);
     }
@@ -322,15 +344,16 @@ impl NonAliveMembers {
     ) {
         self.advance_horizon(timeouts, now);
         let Some(record) = self.records.get_mut(member.0) else { return };
-        record.stage = record.stage.next();
-        let stage = timeouts.get(record.stage);
+        let (mut accusers, next) = (record.accusers(), record.stage().next());
+        let stage = timeouts.get(next);
         if stage.is_last() {
-            record.accusers = [EVERYBODY; 2];
+            accusers = [EVERYBODY; 2];
         } else if stage.confirmations == 1 {
-            record.accusers[1] = from;
+            accusers[1] = from;
         } else {
             self.cold.get_or_insert_default().more_accusers.entry(member).or_default().push(from);
         }
+        record.set_suspicion(accusers, next);
         // If the shortened timeout has already elapsed, the suspicion expires now.
         let deadline = (record.since() + stage.timeout).max(now);
         self.schedule(now, deadline, member);
@@ -348,48 +371,54 @@ impl NonAliveMembers {
         let death = since.filter(|_| status == Status::Dead).unwrap_or(Time::ZERO);
         let is_first = self.dead_or_left() == 0;
         self.earliest_death = if is_first { death } else { death.min(self.earliest_death) };
-        let old = self.records.insert(NonAliveMember::new(member, status, since.unwrap_or(NEVER)));
-        self.end_suspicion(timeouts, old);
+        let old =
+            self.records.insert(member.0, NonAliveMember::new(status, since.unwrap_or(NEVER)));
+        self.end_suspicion(timeouts, member, old);
     }
 
     /// Removes the record of a member that is alive.
     pub(super) fn set_alive(&mut self, timeouts: &Timeouts, member: MemberId) {
         let old = self.records.remove(member.0);
-        self.end_suspicion(timeouts, old);
+        self.end_suspicion(timeouts, member, old);
     }
 
     /// Ends the suspicion of a record that was replaced or removed, if it had one.
     #[inline]
-    fn end_suspicion(&mut self, timeouts: &Timeouts, old: Option<NonAliveMember>) {
+    fn end_suspicion(
+        &mut self,
+        timeouts: &Timeouts,
+        member: MemberId,
+        old: Option<NonAliveMember>,
+    ) {
         let Some(old) = old.filter(|old| old.status() == Status::Suspect) else { return };
         self.suspects -= 1;
         if self.suspects == 0 {
             (self.horizon, self.next_deadline) = (NEVER, NEVER);
         }
         let Some(cold) = &mut self.cold else { return };
-        let stage = timeouts.get(old.stage);
-        if stage.expected as usize > old.accusers.len() {
-            cold.more_accusers.remove(&old.member);
+        let stage = timeouts.get(old.stage());
+        if stage.expected as usize > old.accusers().len() {
+            cold.more_accusers.remove(&member);
         }
         if old.since() + stage.timeout > self.next_deadline {
             // The earliest timer belongs to another suspicion.
             return;
         }
-        while let Some(&Reverse((at, member))) = cold.timers.peek() {
+        while let Some(&(at, member)) = cold.timers.front() {
             let deadline = self.records.get(member.0).and_then(|record| record.deadline(timeouts));
             if deadline.is_some_and(|deadline| deadline <= at) {
                 self.next_deadline = at;
                 return;
             }
-            cold.timers.pop();
+            cold.timers.pop_front();
         }
         self.next_deadline = self.horizon;
     }
 
     /// Returns the suspect with the earliest timer, if any.
-    pub(super) fn next_to_expire(&self) -> Option<NonAliveMember> {
-        let Reverse((_, member)) = self.cold.as_ref()?.timers.peek()?;
-        self.get(*member).copied()
+    pub(super) fn next_to_expire(&self) -> Option<(MemberId, NonAliveMember)> {
+        let &(_, member) = self.cold.as_ref()?.timers.front()?;
+        Some((member, *self.get(member)?))
     }
 
     /// Adds a deadline.
@@ -400,7 +429,11 @@ impl NonAliveMembers {
         }
         let has_timers = self.next_deadline < self.horizon;
         if has_timers || deadline <= now {
-            self.cold.get_or_insert_default().timers.push(Reverse((deadline, member)));
+            let timers = &mut self.cold.get_or_insert_default().timers;
+            timers.insert(
+                timers.partition_point(|timer| *timer < (deadline, member)),
+                (deadline, member),
+            );
         } else {
             self.horizon = deadline;
         }
@@ -419,18 +452,18 @@ impl NonAliveMembers {
     /// records are scanned only a few times per suspicion.
     #[cold]
     fn start_timers(&mut self, timeouts: &Timeouts, now: Time) {
-        let suspect = self.records.iter().find(|record| record.status() == Status::Suspect);
-        let until = now + suspect.map_or(0, |record| timeouts.get(record.stage).min / 4);
+        let suspect = self.records.iter().find(|(_, record)| record.status() == Status::Suspect);
+        let until = now + suspect.map_or(0, |(_, record)| timeouts.get(record.stage()).min / 4);
         let timers = &mut self.cold.get_or_insert_default().timers;
         let before = std::mem::replace(&mut self.horizon, NEVER);
-        for record in self.records.iter() {
-            match record.deadline(timeouts) {
-                Some(at) if at > until => self.horizon = self.horizon.min(at),
-                Some(at) if at >= before => timers.push(Reverse((at, record.member))),
-                _ => {}
-            }
-        }
-        self.next_deadline = timers.peek().map_or(self.horizon, |first| first.0.0);
+        self.records.iter().for_each(|(member, record)| match record.deadline(timeouts) {
+            Some(at) if at > until => self.horizon = self.horizon.min(at),
+            Some(at) if at >= before => timers.push_back((at, MemberId(member))),
+            _ => {}
+        });
+        timers.make_contiguous().sort_unstable();
+        timers.shrink_to(2 * timers.len() + 16);
+        self.next_deadline = timers.front().map_or(self.horizon, |first| first.0);
     }
 
     /// Removes the dead and left members that satisfy `is_due` and returns them in ascending order.
@@ -448,6 +481,8 @@ impl NonAliveMembers {
 
 #[cfg(test)]
 mod tests {
+    use std::cmp::Reverse;
+
     use super::*;
     use crate::{
         config::Config,
@@ -472,7 +507,7 @@ mod tests {
             let limits = formulas::suspicion_limits(&config, members);
             let mut rng = RngKeys::new(seed).stream(0);
             let (mut non_alive, mut timeouts) = (NonAliveMembers::default(), Timeouts::default());
-            let first = timeouts.first_stage(limits);
+            let first = timeouts.first_stage(&config, members);
             let mut plain: Vec<Plain> = Vec::new();
             let (mut now, mut expired) = (Time::ZERO, 0);
             for _ in 0..6000 {
@@ -481,7 +516,7 @@ mod tests {
                 non_alive.advance_horizon(&timeouts, now);
                 while let Some(due) = plain.pop_if(|p| p.deadline <= now) {
                     assert_eq!(non_alive.next_deadline(), due.deadline);
-                    assert_eq!(non_alive.next_to_expire().map(|r| r.member), Some(due.member));
+                    assert_eq!(non_alive.next_to_expire().map(|r| r.0), Some(due.member));
                     non_alive.set_alive(&timeouts, due.member);
                     expired += 1;
                 }

@@ -10,6 +10,7 @@ use crate::{
     intern::LiveIds,
     member::{AddressId, MemberId, Status},
     message::{Message, OutgoingPacket, Primary},
+    prefetch,
     rng::Rng,
     sizes::Contents,
     time::{NEVER, Nanos, Time},
@@ -416,21 +417,23 @@ impl Node {
         // suspect message.
         let mut suspects = self.non_alive.suspected_members().into_iter();
         env.view.differences(theirs, &mut suspects, &mut differences);
-        for &(member, id) in &differences {
-            let state = env.world.interner.state(id);
-            let claimed = match state.status {
-                Status::Alive => {
-                    self.alive_node(env, id, Origin::Received(Via::PushPull));
-                    continue;
+        for (index, &(member, id)) in differences.iter().enumerate() {
+            if let Some(&(upcoming, _)) = differences.get(index + prefetch::BATCH) {
+                self.prefetch_member(upcoming);
+            }
+            match id.status() {
+                Status::Alive => self.alive_node(env, id, Origin::Received(Via::PushPull)),
+                Status::Left => {
+                    self.dead_node(env, id.with_status(Status::Dead), member, Via::PushPull);
                 }
-                Status::Left => Status::Dead,
-                Status::Dead | Status::Suspect => Status::Suspect,
-            };
-            let claim = env.world.interner.intern_accusation(member, claimed, state.incarnation);
-            if claimed == Status::Dead {
-                self.dead_node(env, claim, member, Via::PushPull);
-            } else {
-                self.suspect_node(env, claim, self.me(), Via::PushPull);
+                Status::Dead | Status::Suspect => {
+                    self.suspect_node(
+                        env,
+                        id.with_status(Status::Suspect),
+                        self.me(),
+                        Via::PushPull,
+                    );
+                }
             }
         }
         env.world.scratch.differences = differences;

@@ -12,6 +12,7 @@ use rustc_hash::FxHashSet;
 use wavetank_protocol::{
     Nanos, Time,
     member::{AttributesId, MemberId, MemberState, Status},
+    prefetch::prefetch,
 };
 
 use super::changes::ChangeKind;
@@ -38,6 +39,7 @@ pub struct Convergence {
 
 /// How the other active nodes see a member.
 #[derive(Clone, Copy, Debug, Default)]
+#[repr(align(32))]
 struct MemberTally {
     /// Number of nodes that see the member as alive or suspect.
     holders: u32,
@@ -74,6 +76,12 @@ impl Convergence {
             self.members.resize(member.index() + 1, MemberTally::default());
         }
         &mut self.members[member.index()]
+    }
+
+    /// Prefetches a member's counts.
+    #[inline]
+    pub fn prefetch(&self, member: MemberId) {
+        prefetch(&self.members, member.index(), 1);
     }
 
     /// Sets whether a member is active. When deactivating a member, the caller must also remove its

@@ -52,7 +52,7 @@ impl Pool<'_> {
                 next_timeout.map_or((until, Class::Script), |timeout| (timeout.0, Class::Timer));
             if let Some(event) = self.kernel.queue.pop_before(end, class) {
                 debug_assert!(event.time >= self.kernel.now, "popped key went backwards");
-                self.prefetch_upcoming();
+                self.prefetch_upcoming(event);
                 return Some(event);
             }
             let (time, slot) = next_timeout?;
@@ -112,17 +112,16 @@ impl Pool<'_> {
     /// Prefetches the data that upcoming events will read: first their hosts, then the data that
     /// the hosts point to.
     #[inline]
-    fn prefetch_upcoming(&self) {
+    fn prefetch_upcoming(&self, current: Event) {
         let queue = &self.kernel.queue;
         if queue.has_just_opened_window() && self.nodes.len() > MAX_CACHED_HOSTS {
             for event in (0..SLOT_PREFETCH_DISTANCE).map_while(|ahead| queue.upcoming(ahead)) {
                 self.prefetch_host(event);
             }
         }
-        let queued = self.kernel.metrics.levels.queued();
-        if queued > 0 {
-            if queued > LONG_QUEUE * self.nodes.len() as u64 {
-                return self.prefetch_for_long_queues();
+        if self.kernel.metrics.levels.queued() > 0 {
+            if self.has_long_queues() {
+                return self.prefetch_for_long_queues(current);
             }
             self.prefetch_accused();
         }
@@ -150,25 +149,50 @@ impl Pool<'_> {
         }
     }
 
-    /// Prefetches the whole node two events ahead, and the data it points to one event ahead. With
-    /// long queues, each event reads much of its node and takes longer than a memory fetch.
+    /// Returns whether the average broadcast queue is long.
+    #[inline]
+    pub(super) fn has_long_queues(&self) -> bool {
+        self.kernel.metrics.levels.queued() > LONG_QUEUE * self.nodes.len() as u64
+    }
+
+    /// Prefetches the whole node two events ahead. With long queues, each event reads much of its
+    /// node and takes longer than a memory fetch.
     #[inline(never)]
-    fn prefetch_for_long_queues(&self) {
-        let queue = &self.kernel.queue;
-        let slot_of = |payload| Endpoint::from_payload(payload).slot();
-        let first = (0..2).filter(|_| queue.has_just_opened_window());
-        let first = first.filter_map(|ahead| Some(queue.upcoming(ahead)?.1));
-        for slot in first.chain(queue.coming_soon(1)).map(slot_of) {
-            prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
+    fn prefetch_for_long_queues(&self, current: Event) {
+        if self.may_change_members(current) {
+            self.prefetch_delegate_pointees(slot_of(current));
+        }
+        // No earlier event has prefetched for the first events of a window.
+        let skipped = usize::from(!self.kernel.queue.has_just_opened_window());
+        for event in self.kernel.queue.lookahead::<2>().into_iter().skip(skipped).flatten() {
+            let slot = slot_of(event);
             prefetch(&self.nodes, slot.index(), usize::MAX);
+            prefetch(&self.kernel.hosts, slot.index(), usize::MAX);
+            prefetch(&self.delegates, slot.index(), 1);
             self.kernel.metrics.levels.prefetch(slot);
             self.views.prefetch(slot);
         }
-        for slot in queue.coming_soon(0).map(slot_of) {
-            if let Some(Some(node)) = self.nodes.get(slot.index()) {
-                node.prefetch_pointees();
-            }
+    }
+
+    /// Prefetches the data that the next event's node points to. This runs in the middle of the
+    /// current event, because the CPU would drop some of a single, longer burst of prefetches.
+    #[inline(never)]
+    pub(super) fn prefetch_next_pointees(&self) {
+        let [Some(event)] = self.kernel.queue.lookahead() else { return };
+        let Some(Some(node)) = self.nodes.get(slot_of(event).index()) else { return };
+        node.prefetch_pointees();
+        let lines = if self.may_change_members(event) { usize::MAX } else { 1 };
+        self.prefetch_delegate(slot_of(event), lines);
+        if event.class == Class::Arrival && event.payload & CONNECTION == 0 {
+            self.kernel.arena.prefetch(block_of(event.payload));
         }
+    }
+
+    /// Predicts whether an event changes its node's view.
+    #[inline]
+    fn may_change_members(&self, event: Event) -> bool {
+        let node = self.nodes.get(slot_of(event).index()).and_then(Option::as_ref);
+        node.is_some_and(|node| event.class == Class::Arrival || node.may_expire_by(event.time))
     }
 
     /// Prefetches the record of the member suspected in an upcoming packet.
@@ -199,8 +223,14 @@ impl Pool<'_> {
     fn prefetch_node(&self, slot: Slot) {
         prefetch(&self.kernel.hosts[slot.index()..], 0, 2);
         Node::prefetch(&self.nodes, slot.index());
-        self.prefetch_delegate(slot);
+        self.prefetch_delegate(slot, 4);
     }
+}
+
+/// Returns the slot that a timer or an arrival is for.
+#[inline]
+fn slot_of(event: Event) -> Slot {
+    Endpoint::from_payload(event.payload).slot()
 }
 
 impl Kernel {

@@ -56,6 +56,15 @@ pub enum Delegate {
 }
 
 impl Delegate {
+    /// Returns the address of the delegate's state, if there is one.
+    pub fn heap_address(&self) -> Option<usize> {
+        match self {
+            Self::None => None,
+            Self::Serf(serf) => Some((&raw const **serf).addr()),
+            Self::App(app) => Some((&raw const **app).addr()),
+        }
+    }
+
     /// Creates the delegate for a non-Serf node from its application, if any. `converged` is set if
     /// the node starts in a converged cluster.
     fn app(
@@ -142,11 +151,23 @@ impl Pool<'_> {
         }
     }
 
-    /// Hints that the delegate on a slot will be called soon.
+    /// Prefetches the first `lines` cache lines of the delegate on a slot.
     #[inline]
-    pub(crate) fn prefetch_delegate(&self, slot: Slot) {
+    pub(crate) fn prefetch_delegate(&self, slot: Slot, lines: usize) {
         if let Delegate::Serf(serf) = self.delegate(slot) {
-            prefetch(std::slice::from_ref(&**serf), 0, 4);
+            prefetch(std::slice::from_ref(&**serf), 0, lines);
+        }
+    }
+
+    /// Prefetches the memory that is read after the delegate on a slot has handled member events.
+    #[inline]
+    pub(crate) fn prefetch_delegate_pointees(&self, slot: Slot) {
+        if let Delegate::Serf(serf) = self.delegate(slot)
+            && let Some(measures) = &self.kernel.metrics.delegates.serf
+        {
+            serf.queues().prefetch();
+            measures.periodic.prefetch(slot);
+            self.kernel.delegates.serf.views.prefetch(slot);
         }
     }
 
@@ -301,11 +322,6 @@ impl DelegateStores {
     pub fn new(plan: &Plan, modes: ReferenceModes, keys: RngKeys, is_watched: bool) -> Self {
         let serf = serf::Stores::new(plan, modes, keys, is_watched);
         Self { serf, app: Vec::new(), changed_instances: Vec::new() }
-    }
-
-    /// Compacts the data shared between nodes.
-    pub fn compact(&mut self) {
-        self.serf.views.compact(None);
     }
 
     /// Applies deferred coordinate updates.

@@ -334,7 +334,7 @@ impl Log {
         if self.gap.is_empty() || have_ids_restarted {
             // A queue with turnover fills its log sooner than one that only grows.
             let (len, left) = (self.len as usize, self.entries.len() - self.len as usize);
-            self.rewrite(item.id, (len / 4 + left).min(len / 2) + 16);
+            self.rewrite(item.id, (len / 4 + left).min(len * 2 / 5) + 16);
         }
         while self.entries.get(self.gap.end).is_some_and(|entry| entry.id <= item.id) {
             self.cross_gap();

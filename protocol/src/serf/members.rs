@@ -129,7 +129,7 @@ impl SwapRemoveList {
 
     pub(super) fn push(&mut self, entry: FailedOrLeft) {
         if self.list.len() == self.list.capacity() {
-            self.list.reserve_exact(self.list.len() / 2 + 2);
+            self.list.reserve_exact(self.list.len() / 4 + 2);
         }
         self.positions.insert(entry.member.0, self.list.len() as u32);
         self.list.push(entry);

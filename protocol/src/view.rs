@@ -47,8 +47,8 @@ pub trait View {
     fn copy_for_push_pull(&mut self, order: &MemberOrder) -> PushPullStateId;
 
     /// Appends the member states in the snapshot `theirs` that differ from this view, in the order
-    /// of the sender's member list. States for the members in `also`, which must be in ascending
-    /// order, are appended even if they match.
+    /// of the sender's member list. States for the members in `also`, which must be strictly
+    /// ascending, are appended even if they match.
     fn differences(
         &mut self,
         theirs: PushPullStateId,

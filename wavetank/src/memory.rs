@@ -87,8 +87,12 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
     let learned_pairs = joiners.saturating_mul(nodes);
     let broadcasts = failures.saturating_add(updates).saturating_add(learned_pairs);
     let changed_members = (failures.saturating_add(updates) / nodes.max(1)).saturating_add(joiners);
+    // Long queues make every node keep a plain view. `PER_SUSPICION` covers this for failures.
+    let is_plain = updates > 0 && failures.saturating_add(updates) > nodes * nodes / 8;
+    let views = 1 + u64::from(plan.cluster.configs.iter().any(|config| config.serf.is_some()));
     let mut parts = vec![
         part("nodes", nodes, PER_NODE),
+        part("view entries", u64::from(is_plain) * views * nodes * nodes, 4),
         part("suspicions", failures, PER_SUSPICION),
         part("queued broadcasts", broadcasts, PER_BROADCAST),
         part("dead member records", failures, PER_DEATH),
@@ -343,7 +347,7 @@ fn serf_memory(plan: &Plan, failures: u64) -> u64 {
     let Some(swim) = plan.cluster.configs.iter().find(|c| c.serf.is_some()) else { return 0 };
     let coordinates = plan.cluster.coordinates
         && swim.serf.is_some_and(|c| c.has_coordinates(swim.quirks.dead_config));
-    let probed = plan.duration.checked_div(swim.probe_interval).unwrap_or(0).min(nodes);
+    let probed = plan.max_probes_per_node().min(nodes);
     let coordinate = if coordinates { coordinate::memory(nodes, probed) } else { 0 };
     let mut updates = peak_pairs(plan, |action| match action {
         action if causes_suspicions(action) => 0,

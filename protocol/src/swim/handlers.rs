@@ -71,7 +71,7 @@ impl Node {
         prefetch_all(self.relayed_pings.as_slices().0);
     }
 
-    /// Prefetchs the node's record of a member and the position of its broadcast.
+    /// Prefetches the node's record of a member and the position of its broadcast.
     #[inline]
     pub(super) fn prefetch_member(&self, member: MemberId) {
         self.non_alive.prefetch(member);
@@ -89,7 +89,7 @@ impl Node {
         self.non_alive.next_deadline() <= now
     }
 
-    /// Prefetchs the memory for the suspicions that are due, and the records for the next timers,
+    /// Prefetches the memory for the suspicions that are due, and the records for the next timers,
     /// which are checked afterward.
     pub(super) fn prefetch_expiries<V: View, O: Outbox>(&self, env: &mut Env<'_, V, O>) {
         if !self.may_expire_by(env.now) {
@@ -411,8 +411,7 @@ impl Node {
         let (member, suspicion) =
             self.non_alive.next_to_expire().expect("a deadline that is due has a timer");
         let since = suspicion.since();
-        let StageTimeout { confirmations, expected, .. } =
-            env.world.timeouts.get(suspicion.stage());
+        let StageTimeout { confirmations, expected, .. } = env.world.timeouts.get(suspicion.stage);
         let held = env.view.get(member).expect("a suspect is known");
         env.out.emit(Event::SuspicionExpired { member, confirmations, expected, since });
         self.dead_node(env, held.with_status(Status::Dead), self.me(), Via::Own);

@@ -25,22 +25,24 @@ use crate::{
 /// The number of bits for the timestamp. The status is stored in the bits above.
 const SINCE_BITS: u32 = 62;
 const SINCE: u64 = (1 << SINCE_BITS) - 1;
-/// The number of bits for a reporter's ID, which is enough for four times the largest cluster.
-const ACCUSER_BITS: u32 = 23;
 /// A sentinel that matches every reporter, so all further suspect messages are ignored.
-const EVERYBODY: MemberId = MemberId((1 << ACCUSER_BITS) - 1);
+const EVERYBODY: MemberId = MemberId(u32::MAX);
 
 /// A member that is suspect, dead or left.
 #[derive(Clone, Copy, Debug)]
+#[repr(C, packed(4))]
 pub(super) struct NonAliveMember {
-    /// [`Self::accusers`] in the low bits, and [`Self::stage`] in the high bits.
-    suspicion: u64,
+    /// The first two members to report the suspicion, or the first one twice. This is enough for
+    /// the LAN preset, because the last expected confirmer does not need to be stored.
+    accusers: [MemberId; 2],
+    /// The suspicion's current stage.
+    pub(super) stage: Stage,
     /// The time of the last status change in the low bits, and the status in the high bits.
     since_and_status: u64,
 }
 
 impl TableValue for NonAliveMember {
-    const VACANT: Self = Self { suspicion: u64::MAX, since_and_status: 0 };
+    const VACANT: Self = Self { accusers: [EVERYBODY; 2], stage: Stage(0), since_and_status: 0 };
 
     #[inline]
     fn is_vacant(&self) -> bool {
@@ -52,27 +54,6 @@ impl NonAliveMember {
     fn new(status: Status, since: Time) -> Self {
         let since_and_status = (status as u64) << SINCE_BITS | since.0 & SINCE;
         Self { since_and_status, ..Self::VACANT }
-    }
-
-    #[inline]
-    fn set_suspicion(&mut self, [first, second]: [MemberId; 2], stage: Stage) {
-        let fits = first.max(second) <= EVERYBODY && stage.0 < 1 << (64 - 2 * ACCUSER_BITS);
-        assert!(fits, "too many members or distinct suspicion timeouts");
-        let high = u64::from(stage.0) << ACCUSER_BITS | u64::from(second.0);
-        self.suspicion = high << ACCUSER_BITS | u64::from(first.0);
-    }
-
-    /// Returns the first two members to report the suspicion, or the first one twice. This is enough
-    /// for the LAN preset, because the last expected confirmer does not need to be stored.
-    #[inline]
-    fn accusers(&self) -> [MemberId; 2] {
-        [0, ACCUSER_BITS].map(|shift| MemberId((self.suspicion >> shift) as u32 & EVERYBODY.0))
-    }
-
-    /// Returns the suspicion's current stage.
-    #[inline]
-    pub(super) fn stage(&self) -> Stage {
-        Stage((self.suspicion >> (2 * ACCUSER_BITS)) as u32)
     }
 
     #[inline]
@@ -99,8 +80,7 @@ impl NonAliveMember {
     /// Returns the suspicion deadline, or `None` if the member is not suspect.
     #[inline]
     fn deadline(&self, timeouts: &Timeouts) -> Option<Time> {
-        (self.status() == Status::Suspect)
-            .then(|| self.since() + timeouts.get(self.stage()).timeout)
+        (self.status() == Status::Suspect).then(|| self.since() + timeouts.get(self.stage).timeout)
     }
 }
 
@@ -264,7 +244,7 @@ impl NonAliveMembers {
 
     /// Adds the members that reported the current suspicions.
     pub(super) fn mark_live(&self, live: &mut LiveIds) {
-        let first = self.records.iter().flat_map(|(_, record)| record.accusers());
+        let first = self.records.iter().flat_map(|(_, record)| record.accusers);
         let first = first.filter(|accuser| *accuser != EVERYBODY);
         let more = self.cold.iter().flat_map(|cold| cold.more_accusers.values().flatten());
         first.chain(more.copied()).for_each(|accuser| live.members.insert(accuser.0));
@@ -303,7 +283,7 @@ impl NonAliveMembers {
     /// dead or left, `from` already reported it, or the suspicion has all expected confirmations.
     #[inline]
     pub(super) fn ignores(&self, member: MemberId, from: MemberId) -> bool {
-        let Some([first, second]) = self.get(member).map(NonAliveMember::accusers) else {
+        let Some([first, second]) = self.get(member).map(|record| record.accusers) else {
             return false;
         };
         let has_accuser = |cold: &ColdState| {
@@ -327,7 +307,7 @@ impl NonAliveMembers {
         let unconfirmed = timeouts.get(stage);
         let accusers = [if unconfirmed.is_last() { EVERYBODY } else { from }; 2];
         let mut record = NonAliveMember::new(Status::Suspect, now);
-        record.set_suspicion(accusers, stage);
+        (record.accusers, record.stage) = (accusers, stage);
         self.records.insert(member.0, record);
         self.suspects += 1;
         self.schedule(now, now + unconfirmed.timeout, member);
@@ -344,7 +324,7 @@ impl NonAliveMembers {
     ) {
         self.advance_horizon(timeouts, now);
         let Some(record) = self.records.get_mut(member.0) else { return };
-        let (mut accusers, next) = (record.accusers(), record.stage().next());
+        let (mut accusers, next) = (record.accusers, record.stage.next());
         let stage = timeouts.get(next);
         if stage.is_last() {
             accusers = [EVERYBODY; 2];
@@ -353,7 +333,7 @@ impl NonAliveMembers {
         } else {
             self.cold.get_or_insert_default().more_accusers.entry(member).or_default().push(from);
         }
-        record.set_suspicion(accusers, next);
+        (record.accusers, record.stage) = (accusers, next);
         // If the shortened timeout has already elapsed, the suspicion expires now.
         let deadline = (record.since() + stage.timeout).max(now);
         self.schedule(now, deadline, member);
@@ -396,8 +376,8 @@ impl NonAliveMembers {
             (self.horizon, self.next_deadline) = (NEVER, NEVER);
         }
         let Some(cold) = &mut self.cold else { return };
-        let stage = timeouts.get(old.stage());
-        if stage.expected as usize > old.accusers().len() {
+        let stage = timeouts.get(old.stage);
+        if stage.expected as usize > old.accusers.len() {
             cold.more_accusers.remove(&member);
         }
         if old.since() + stage.timeout > self.next_deadline {
@@ -453,7 +433,7 @@ impl NonAliveMembers {
     #[cold]
     fn start_timers(&mut self, timeouts: &Timeouts, now: Time) {
         let suspect = self.records.iter().find(|(_, record)| record.status() == Status::Suspect);
-        let until = now + suspect.map_or(0, |(_, record)| timeouts.get(record.stage()).min / 4);
+        let until = now + suspect.map_or(0, |(_, record)| timeouts.get(record.stage).min / 4);
         let timers = &mut self.cold.get_or_insert_default().timers;
         let before = std::mem::replace(&mut self.horizon, NEVER);
         self.records.iter().for_each(|(member, record)| match record.deadline(timeouts) {

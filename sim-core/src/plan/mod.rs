@@ -46,6 +46,12 @@ pub struct Plan {
 pub type Picks = BTreeMap<(EntryIndex, u8), Vec<Slot>>;
 
 impl Plan {
+    /// Returns how many probes a node with the shortest probe interval sends in one run.
+    pub fn max_probes_per_node(&self) -> u64 {
+        let probes = |config: &Config| self.duration.checked_div(config.probe_interval);
+        self.cluster.configs.iter().filter_map(probes).max().unwrap_or(0)
+    }
+
     /// Returns whether a link or a timeline event limits bandwidth.
     pub(crate) fn has_rate_limit(&self) -> bool {
         let links = self.network.links.iter().map(|link| &link.spec);

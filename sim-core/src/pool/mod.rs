@@ -334,7 +334,7 @@ impl Pool<'_> {
         self.kernel.metrics.record_early_end(why, self.kernel.now);
     }
 
-    /// Returns the current counter values.
+    /// Returns the current counter values. `partition_deaths` is set only when the run finishes.
     pub fn counts(&self) -> &crate::metrics::Counts {
         &self.kernel.metrics.counts
     }

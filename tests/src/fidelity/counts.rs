@@ -40,21 +40,15 @@ pub struct MembershipEvents {
     pub joins: Vec<MembershipEvent>,
     /// When the partition began.
     pub began: Option<Time>,
-    /// The first slots that were paused.
-    pub paused: Vec<Slot>,
 }
 
 impl Watch for MembershipEvents {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         match event {
             watch::Event::Swim(event) => self.on_swim(context, event),
-            watch::Event::Script { action, slots, .. } => match action {
-                "partition" => {
-                    self.began.get_or_insert(context.now);
-                }
-                "pause" if self.paused.is_empty() => self.paused = slots.to_vec(),
-                _ => {}
-            },
+            watch::Event::Script { action: "partition", .. } => {
+                self.began.get_or_insert(context.now);
+            }
             _ => {}
         }
     }

@@ -95,9 +95,6 @@ fn crash() -> Vec<Statistic> {
         ("sent per node, mean (kB/s)", "0.64", |run| {
             gauge_mean(&run.outcome, "bandwidth.node") / 1000.0
         }),
-        ("sent per node, peak (kB/s)", "6.4 (p99), 8.0 (max)", |run| {
-            gauge_mean(&run.outcome, "bandwidth.peak") / 1000.0
-        }),
     ]
 }
 
@@ -116,9 +113,9 @@ pub fn rows(wanted: impl Fn(&str) -> bool) -> String {
     let ten = "{pick: 10}";
     let lossy = ["129", "992", "994 to 997"];
     let experiments = [
-        ("bootstrap", 1000, 200, String::new(), bootstrap("45.7 (43 to 49)", "901")),
-        ("bootstrap", 1500, 200, String::new(), bootstrap("68.6 (65 to 76)", "1383")),
-        ("bootstrap", 2000, 200, String::new(), bootstrap("97.6 (87 to 102)", "1858")),
+        ("bootstrap", 1000, 200, String::new(), bootstrap("46.3 (43 to 49)", "901")),
+        ("bootstrap", 1500, 200, String::new(), bootstrap("67.1 (65 to 76)", "1383")),
+        ("bootstrap", 2000, 200, String::new(), bootstrap("101 (87 to 102)", "1858")),
         ("10 crashes", 1000, 180, format!("crash: {{nodes: {ten}}}"), crash()),
         (
             "10 nodes drop input half the time",

@@ -168,9 +168,9 @@ pub fn large() -> Vec<(String, Cell)> {
         };
         let new = |kind, times, picked, for_s, after_s| Cell {
             kind,
-            times,
             picked,
             for_s,
+            times,
             after_s,
             ..lan.clone()
         };

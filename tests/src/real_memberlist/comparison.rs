@@ -1,6 +1,6 @@
 //! Compares real clusters, live or recorded, with their simulation.
 
-use std::fmt::Write as _;
+use std::{collections::BTreeSet, fmt::Write as _};
 
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -20,24 +20,26 @@ const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/real-large-clu
 pub struct Recorded {
     /// The name of the experiment.
     pub experiment: String,
+    /// The experiment's settings.
+    pub cell: Cell,
     /// The harness's seed.
     pub seed: u64,
     /// The cluster's statistics.
     pub statistics: Measurements,
 }
 
-/// Returns the statistics of an experiment's recorded clusters.
-pub fn recorded(experiment: &str) -> Vec<Measurements> {
+/// Returns the statistics of the recorded clusters that ran with exactly these settings.
+pub fn recorded(cell: &Cell) -> Vec<Measurements> {
     let text = std::fs::read_to_string(RECORDED).expect("the recorded clusters are readable");
     let parse = |line| serde_json::from_str::<Recorded>(line).expect("a recorded cluster");
-    text.lines().map(parse).filter(|r| r.experiment == experiment).map(|r| r.statistics).collect()
+    text.lines().map(parse).filter(|r| r.cell == *cell).map(|r| r.statistics).collect()
 }
 
 /// Simulates an experiment, and returns its real and simulated clusters.
 pub fn simulate(name: &str, cell: &Cell, mut found: Vec<Measurements>) -> Clusters {
     let measured = found.len();
     assert!(measured > 0, "`{name}` has no real clusters");
-    let count = (5 * measured).max((30_000 / cell.nodes as usize).min(100));
+    let count = (5 * measured).max(if cell.nodes > 200 { 20 } else { 100 });
     eprintln!("{name}: {measured} real clusters, {count} simulated ...");
     let simulated = Simulated::new(cell);
     found.par_extend((1..=count as u64).into_par_iter().map(|seed| simulated.run(seed)));
@@ -54,11 +56,17 @@ pub fn report(cells: &[(String, Cell)], clusters: &[Clusters]) -> (String, bool)
     {
         let (real, simulated) = clusters.found.split_at(clusters.measured);
         let _ = writeln!(text, "| {name} | clusters | {} | {} | |", real.len(), simulated.len());
-        for (measure, z) in differences {
-            let flag = if z.abs() > judgement.critical_value { " **FAIL**" } else { "" };
+        let measures: BTreeSet<&String> = clusters.found.iter().flat_map(|f| f.keys()).collect();
+        for measure in measures {
+            let has = |found: &[Measurements]| found.iter().any(|f| f.contains_key(measure));
+            let result = match differences.get(measure).filter(|_| has(simulated)) {
+                Some(z) if z.abs() > judgement.critical_value => format!("{z:+.1} **FAIL**"),
+                Some(z) => format!("{z:+.1}"),
+                None => "not compared".to_owned(),
+            };
             let [real, simulated] = [real, simulated].map(|found| summary(found, measure));
             let measure = measure.replace('_', " ");
-            let _ = writeln!(text, "| | {measure} | {real} | {simulated} | {z:+.1}{flag} |");
+            let _ = writeln!(text, "| | {measure} | {real} | {simulated} | {result} |");
         }
     }
     (format!("{text}\n{judgement}"), judgement.holds())
@@ -68,6 +76,9 @@ pub fn report(cells: &[(String, Cell)], clusters: &[Clusters]) -> (String, bool)
 /// get their median and range.
 fn summary(found: &[Measurements], measure: &str) -> String {
     let values = stats::sorted(found.iter().map(|f| f.get(measure).copied()));
+    if let [] | [_] = values[..] {
+        return number(stats::mean(&values));
+    }
     let error = stats::deviation(&values) / (values.len() as f64).sqrt();
     let [mean, error] = [stats::mean(&values), error].map(number);
     if !measure.starts_with("recovery") {
@@ -75,4 +86,18 @@ fn summary(found: &[Measurements], measure: &str) -> String {
     }
     let [min, median, max] = [0.0, 0.5, 1.0].map(|share| number(stats::quantile(&values, share)));
     format!("{mean} ± {error} (median {median}, {min} to {max})")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::real_memberlist::cell;
+
+    /// With a single real cluster, no difference would be significant.
+    #[test]
+    fn every_large_experiment_has_at_least_two_recorded_clusters() {
+        for (name, cell) in cell::large() {
+            assert!(recorded(&cell).len() >= 2, "record `{name}` with `real-memberlist --record`");
+        }
+    }
 }

@@ -38,7 +38,8 @@ impl Simulated {
 
     /// Simulates one cluster and returns its statistics.
     pub fn run(&self, seed: u64) -> Measurements {
-        let recorder = Rc::new(RefCell::new(Recorder::default()));
+        let recorder =
+            Rc::new(RefCell::new(Recorder { serf: self.cell.serf, ..Recorder::default() }));
         let mut watch = Rc::clone(&recorder);
         let mut simulation = Simulation::watched(&self.plan, seed, &mut watch);
         let mark = |kind, simulation: &Simulation<'_>| {
@@ -49,11 +50,21 @@ impl Simulated {
         let mut until = self.begin.0 - 1;
         simulation.advance(Time(until));
         mark(Kind::Began, &simulation);
-        let recovered = || {
-            matches!(self.cell.kind, CellKind::Partition | CellKind::MassRestart)
-                && recovery(&self.cell, &recorder.borrow().events).contains(&("split", 0.0))
+        let is_over = || {
+            let events = &recorder.borrow().events;
+            let count = |kind| events.iter().filter(|e| e.kind == kind).count() as u32;
+            match self.cell.kind {
+                CellKind::Partition | CellKind::MassRestart => {
+                    recovery(&self.cell, events).contains(&("split", 0.0))
+                }
+                CellKind::Crash => {
+                    count(Kind::Crashed) == self.cell.times
+                        && statistics(&self.cell, events)["not_reached"] == 0.0
+                }
+                _ => false,
+            }
         };
-        while until < self.plan.duration && !recovered() {
+        while until < self.plan.duration && !is_over() {
             // Watching single probes and connections would be slow, so read their counters every 0.1s.
             for _ in 0..100 {
                 let before = *simulation.lan().counts();
@@ -76,6 +87,8 @@ impl Simulated {
 /// Records the events of a simulation.
 #[derive(Debug, Default)]
 pub struct Recorder {
+    /// Whether to record Serf's member events instead of memberlist's.
+    serf: bool,
     /// The events so far, in time order.
     pub events: Vec<Event>,
     /// The sender of each user event, which is the first node to receive it.
@@ -92,7 +105,9 @@ impl Watch for Recorder {
     fn event(&mut self, context: EventContext<'_>, event: watch::Event<'_>) {
         let node = context.slot.0 as usize;
         let (kind, subject) = match event {
-            watch::Event::Swim(&swim::Event::StateChanged { member, old, new, .. }) => {
+            watch::Event::Swim(&swim::Event::StateChanged { member, old, new, .. })
+                if !self.serf =>
+            {
                 let old = old.map(|old| context.interner.state(old));
                 let old = old.filter(|old| !old.status.is_dead_or_left());
                 let new = context.interner.state(new);
@@ -111,6 +126,13 @@ impl Watch for Recorder {
                 if message.kind() != MessageKind::Alive =>
             {
                 (Kind::Refuted, node)
+            }
+            watch::Event::Serf(SerfStep::Event(serf::Event::Member { kind, member, .. })) => {
+                match kind {
+                    serf::event::MemberEvent::Join => (Kind::Joined, member.0 as usize),
+                    serf::event::MemberEvent::Failed => (Kind::Dead, member.0 as usize),
+                    _ => return,
+                }
             }
             watch::Event::Serf(SerfStep::Event(serf::Event::User { body, .. })) => {
                 (Kind::Received, *self.senders.entry(body.0).or_insert(node))

@@ -16,7 +16,8 @@ type Statistics = Vec<(&'static str, f64)>;
 /// Returns the statistics of one cluster. `record` has all of its events, in time order.
 pub fn statistics(cell: &Cell, record: &[Event]) -> Measurements {
     let nodes = cell.nodes as usize;
-    let events = &record[record.iter().position(|e| e.kind == Kind::Began).unwrap_or(0)..];
+    let began = record.iter().position(|e| e.kind == Kind::Began);
+    let events = &record[began.expect("the measurement began")..];
     let updates = |limit| [spread(events, nodes, Kind::Updated, limit), packets(events, nodes)];
     let found = match cell.kind {
         CellKind::Crash => spread(events, nodes, Kind::Crashed, f64::MAX),
@@ -27,7 +28,10 @@ pub fn statistics(cell: &Cell, record: &[Event]) -> Measurements {
         CellKind::Freeze => [counts(events), deaths_by_health(events)].concat(),
         CellKind::Partition | CellKind::MassRestart => recovery(cell, record),
     };
-    found.into_iter().filter(|s| !s.1.is_nan()).map(|(name, v)| (name.to_owned(), v)).collect()
+    let found = found.into_iter().filter(|s| !s.1.is_nan());
+    let found: Measurements = found.map(|(name, value)| (name.to_owned(), value)).collect();
+    assert!(!found.is_empty(), "the experiment's fault did not occur");
+    found
 }
 
 fn of_kind(events: &[Event], kind: Kind) -> impl Iterator<Item = &Event> {
@@ -166,9 +170,9 @@ mod tests {
         let joins = [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)]
             .map(|(observer, subject)| format!("0 joined {observer} {subject}\n"));
         let text = joins.concat()
-            + "10e9 picked 2 2\n15e9 dead 0 2\n20e9 healed 0 0\n21e9 dead 0 1\n\
+            + "1e9 began 0 0\n10e9 picked 2 2\n15e9 dead 0 2\n20e9 healed 0 0\n21e9 dead 0 1\n\
                23e9 joined 0 2\n27e9 joined 0 1\n28e9 dead 1 0";
-        let record: Vec<Event> = text.lines().map(|line| Event::parse(line).unwrap()).collect();
+        let record: Vec<Event> = text.lines().filter_map(Event::parse).collect();
         let kind = CellKind::Partition;
         let cell = Cell { kind, nodes: 3, picked: 1, after_s: 60.0, ..Cell::default() };
         let found = statistics(&cell, &record);

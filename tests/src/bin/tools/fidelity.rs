@@ -61,7 +61,7 @@ pub fn main() -> ExitCode {
     }
     if !large.is_empty() {
         let simulate = |(name, cell): &(String, _)| {
-            comparison::simulate(name, cell, comparison::recorded(name))
+            comparison::simulate(name, cell, comparison::recorded(cell))
         };
         let clusters: Vec<_> = large.iter().map(simulate).collect();
         let (table, large_hold) = comparison::report(&large, &clusters);

@@ -82,8 +82,8 @@ fn compare() -> Result<bool, String> {
     let _ = std::fs::remove_dir_all(&folder);
     let mut real = real?;
     if record {
-        let (experiment, statistics) = (cells[0].0.clone(), real[0].remove(0));
-        let line = serde_json::to_string(&Recorded { experiment, seed, statistics });
+        let ((experiment, cell), statistics) = (cells[0].clone(), real[0].remove(0));
+        let line = serde_json::to_string(&Recorded { experiment, cell, seed, statistics });
         println!("{}", line.map_err(|e| e.to_string())?);
         return Ok(true);
     }

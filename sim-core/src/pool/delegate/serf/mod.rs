@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 
 use rand_chacha::ChaCha12Rng;
 use rustc_hash::FxHashMap;
-use wavetank_applications::Config;
 use wavetank_protocol::{
     Nanos, Time,
     member::{AddressId, Attributes, AttributesId, MemberId},
@@ -66,8 +65,7 @@ impl Stores {
         let with_serf = plan.cluster.configs.iter().any(|config| config.serf.is_some());
         let slots = if with_serf { plan.cluster.slots() } else { 0 };
         let coordinates = if plan.cluster.coordinates {
-            let probes = |config: &Config| plan.duration.checked_div(config.probe_interval);
-            let probed = plan.cluster.configs.iter().filter_map(probes).max().unwrap_or(0);
+            let probed = plan.max_probes_per_node();
             let in_matrix = if suits_matrix(slots.into(), probed) { slots } else { 0 };
             CoordinateStore::new(keys, in_matrix, is_watched)
         } else {

@@ -157,7 +157,7 @@ pub fn rows(wanted: impl Fn(&str) -> bool) -> String {
                 [0.0, 0.5, 1.0].map(|share| number(stats::quantile(&values, share)));
             let never = match runs.len() - values.len() {
                 0 => String::new(),
-                n => format!(", never in {n} of {RUNS}"),
+                n => format!(", not reached in {n} of {RUNS}"),
             };
             let name = std::mem::take(&mut name);
             let _ = writeln!(

@@ -130,7 +130,7 @@ slurm-demo: build ## Run a sharded sweep with Slurm and GNU parallel (5m)
 
 ##@ Comparisons with real software (all but fidelity need it installed)
 
-fidelity: ## Compare with measurements of real clusters (15m)
+fidelity: ## Compare with measurements of real clusters (30m)
 	$(CARGO) run --release --quiet -p wavetank-tests -- fidelity
 
 real-memberlist: ## Compare with the real memberlist (5m; needs Go 1.25)

@@ -48,28 +48,29 @@ pub fn main() -> ExitCode {
     }
     let mut large = cell::large();
     large.retain(|(name, _)| wanted(name));
-    let published = rapid::rows(wanted);
-    if rows.is_empty() && large.is_empty() && published.is_empty() {
-        eprintln!("error: no case matches `--only`; docs/accuracy.md lists their names");
-        return ExitCode::from(2);
-    }
     let mut holds = true;
     if !rows.is_empty() {
         let judgement = table::judge(&rows);
         println!("{}\n{judgement}", table::markdown(&rows, &judgement));
         holds &= table::holds(&rows, &judgement);
     }
-    if !large.is_empty() {
+    // Each size has its own test. The few clusters of the larger sizes could never reach the
+    // critical value of a common one.
+    for cells in large.chunk_by(|a, b| a.1.nodes == b.1.nodes) {
         let simulate = |(name, cell): &(String, _)| {
             comparison::simulate(name, cell, comparison::recorded(cell))
         };
-        let clusters: Vec<_> = large.iter().map(simulate).collect();
-        let (table, large_hold) = comparison::report(&large, &clusters);
-        print!("{table}");
-        holds &= large_hold;
+        let clusters: Vec<_> = cells.iter().map(simulate).collect();
+        let (table, size_holds) = comparison::report(cells, &clusters);
+        println!("{table}");
+        holds &= size_holds;
     }
+    let published = rapid::rows(wanted);
     if !published.is_empty() {
-        print!("\n{}{published}", rapid::HEADER);
+        print!("{}{published}", rapid::HEADER);
+    } else if rows.is_empty() && large.is_empty() {
+        eprintln!("error: no case matches `--only`; docs/accuracy.md lists their names");
+        return ExitCode::from(2);
     }
     ExitCode::from(u8::from(!holds))
 }

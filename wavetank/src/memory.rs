@@ -88,7 +88,7 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
     let broadcasts = failures.saturating_add(updates).saturating_add(learned_pairs);
     let changed_members = (failures.saturating_add(updates) / nodes.max(1)).saturating_add(joiners);
     // Long queues make every node keep a plain view. `PER_SUSPICION` covers this for failures.
-    let is_plain = updates > 0 && failures.saturating_add(updates) > nodes * nodes / 8;
+    let is_plain = updates > failures && failures.saturating_add(updates) > nodes * nodes / 8;
     let views = 1 + u64::from(plan.cluster.configs.iter().any(|config| config.serf.is_some()));
     let mut parts = vec![
         part("nodes", nodes, PER_NODE),

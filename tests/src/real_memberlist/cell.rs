@@ -110,7 +110,9 @@ pub fn small() -> Vec<(String, Cell)> {
     let lan = Cell::default();
     let plain = Cell { suspicion_max_timeout_mult: 1, awareness_max_multiplier: 1, ..lan.clone() };
     let crash = Cell { times: 5, ..lan.clone() };
-    let update = Cell { kind: CellKind::Update, times: 10, ..lan.clone() };
+    // Probe and gossip ticks that coincide change the packet count by a known 0.5%, which the many
+    // small clusters would detect (docs/accuracy.md). This probe interval keeps the ticks apart.
+    let update = Cell { kind: CellKind::Update, times: 10, probe_interval_ms: 1013, ..lan.clone() };
     let loss = Cell { kind: CellKind::Loss, after_s: 60.0, disable_tcp_pings: true, ..lan.clone() };
     let freeze = Cell { kind: CellKind::Freeze, for_s: 8.0, times: 8, after_s: 15.0, ..plain };
     let lifeguard =

@@ -172,7 +172,7 @@ fn measures_of_loss(values: [f64; 9]) -> Vec<Measure> {
         .collect()
 }
 
-pub(super) fn gauge_mean(outcome: &Outcome, metric: &str) -> f64 {
+pub(crate) fn gauge_mean(outcome: &Outcome, metric: &str) -> f64 {
     let gauge = outcome.gauges.iter().find(|g| g.metric.name == metric);
     gauge.map_or(f64::NAN, |g| g.sum / g.count as f64)
 }

@@ -9,7 +9,6 @@ pub mod cases;
 pub mod counts;
 pub mod logs;
 pub mod permutation_test;
-pub mod rapid;
 pub mod stats;
 pub mod table;
 pub mod trials;

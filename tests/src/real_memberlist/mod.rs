@@ -4,6 +4,7 @@
 pub mod cell;
 pub mod comparison;
 pub mod library;
+pub mod rapid;
 pub mod record;
 pub mod simulated;
 pub mod statistics;

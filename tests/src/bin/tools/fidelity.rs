@@ -4,10 +4,10 @@ use std::process::ExitCode;
 
 use wavetank_tests::{
     fidelity::{
-        agents, cases, counts, rapid,
+        agents, cases, counts,
         table::{self, Row},
     },
-    real_memberlist::{cell, comparison},
+    real_memberlist::{cell, comparison, rapid},
     real_serf::compare,
 };
 

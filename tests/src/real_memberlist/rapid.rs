@@ -8,12 +8,12 @@ use std::fmt::Write as _;
 use rayon::prelude::*;
 use wavetank_sim_core::{cluster::Simulation, outcome::Outcome};
 
-use super::{
+use super::{record::Kind, simulated::Recorder};
+use crate::fidelity::{
     counts::{gauge_mean, plan},
     stats,
     table::number,
 };
-use crate::real_memberlist::{record::Kind, simulated::Recorder};
 
 /// The head of the table.
 pub const HEADER: &str =

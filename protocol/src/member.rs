@@ -2,8 +2,8 @@
 //!
 //! A `MemberState` is one node's record of a member: status, incarnation and attributes. Most nodes
 //! in a cluster have identical states, so they store four-byte IDs instead of copies. The content
-//! of a suspect or dead message is a `MemberState` whose attributes are ignored (`accusation` in
-//! identifiers). The caller owns the interner, and all nodes in a simulation share it.
+//! of a suspect or dead message is a `MemberState` whose attributes are ignored. The caller owns the
+//! interner, and all nodes in a simulation share it.
 
 use std::hash::{Hash, Hasher};
 

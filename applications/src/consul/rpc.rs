@@ -69,7 +69,7 @@ impl Pending {
     }
 }
 
-/// The operation that is due first is the greatest.
+/// Orders operations so that a max-heap returns the earliest deadline first.
 impl Ord for Pending {
     fn cmp(&self, other: &Self) -> Ordering {
         (other.deadline, other.number).cmp(&(self.deadline, self.number))

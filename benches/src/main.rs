@@ -11,6 +11,9 @@ use wavetank_benches::{
     sweep, trouble,
 };
 
+#[global_allocator]
+static HEAP: wavetank::heap::Counting = wavetank::heap::Counting;
+
 /// Benchmark Wavetank against a bare event loop and foca.
 #[derive(Parser)]
 #[command(name = "bench")]

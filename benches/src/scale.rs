@@ -24,6 +24,9 @@ use wavetank_benches::{
 };
 use wavetank_sim_core::{Slot, metrics};
 
+#[global_allocator]
+static HEAP: wavetank::heap::Counting = wavetank::heap::Counting;
+
 /// Measure the time and memory needed to simulate large clusters.
 #[derive(Parser)]
 #[command(name = "scale")]

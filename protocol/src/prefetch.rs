@@ -1,20 +1,15 @@
-//! Memory access hints for the CPU and the operating system.
+//! Memory access hints for the CPU.
 //!
 //! Consecutive events involve different nodes, whose memory is rarely cached. Prefetching a few
-//! events ahead hides most of the latency, and huge pages reduce page table walks. Neither affects
-//! results.
+//! events ahead hides most of the latency, and does not affect results.
 //!
 //! A CPU tracks about 20 cache misses at a time and drops further prefetches. A prefetch also stalls
 //! until its address is translated. Prefetch in bursts of 10 to 20 cache lines, with work in between.
 
 use std::{hint::black_box, ops::Range};
 
-use rustc_hash::FxHashMap;
-
 /// The cache line size in bytes.
 const CACHE_LINE: usize = 64;
-/// The smallest huge page size on most systems, in bytes.
-const PAGE: usize = 2 << 20;
 
 /// How many messages or events to prefetch for in one burst.
 pub const BATCH: usize = 8;
@@ -58,59 +53,6 @@ pub fn prefetch_all<T>(items: &[T]) {
         hint(line);
         line = line.wrapping_add(CACHE_LINE);
     }
-}
-
-/// Requests huge pages for a large, randomly accessed vector. Works best before the vector is
-/// filled. Does nothing if the operating system does not support huge pages.
-pub fn advise_huge_pages<T>(list: &Vec<T>) {
-    let first = list.as_ptr() as usize;
-    let (start, end) = (first.next_multiple_of(PAGE), first + list.capacity() * size_of::<T>());
-    if start + PAGE <= end {
-        madvise(start, (end - start) / PAGE * PAGE, MADV_HUGEPAGE);
-    }
-}
-
-/// Moves parts of the heap to huge pages. [`advise_huge_pages`] does not help with thousands of
-/// small allocations.
-#[derive(Debug, Default)]
-pub struct HugeHeap {
-    /// The number of remaining attempts, by page number.
-    attempts: FxHashMap<usize, u8>,
-}
-
-impl HugeHeap {
-    /// Requests a huge page for the memory around each address. This needs Linux 6.1. A request fails
-    /// while the heap ends within the page, so later calls repeat it a few times.
-    pub fn cover(&mut self, addresses: impl Iterator<Item = usize>) {
-        let mut pages: Vec<usize> = addresses.map(|address| address / PAGE).collect();
-        pages.sort_unstable();
-        pages.dedup();
-        for page in pages {
-            let left = self.attempts.entry(page).or_insert(8);
-            if *left > 0 {
-                *left = if madvise(page * PAGE, PAGE, MADV_COLLAPSE) { 0 } else { *left - 1 };
-            }
-        }
-    }
-}
-
-/// Linux's advice to use huge pages for future page faults.
-const MADV_HUGEPAGE: i32 = 14;
-/// Linux's advice to move existing memory to huge pages.
-const MADV_COLLAPSE: i32 = 25;
-
-/// Gives advice about huge pages. Returns whether it was accepted.
-#[cfg(target_os = "linux")]
-#[expect(unsafe_code, reason = "a hint")]
-fn madvise(start: usize, len: usize, advice: i32) -> bool {
-    // SAFETY: the advice changes only how memory is mapped, not its contents, and the call fails
-    // for a range that is not mapped.
-    unsafe { libc::madvise(start as *mut libc::c_void, len, advice) == 0 }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn madvise(_start: usize, _len: usize, _advice: i32) -> bool {
-    false
 }
 
 #[cfg(target_arch = "x86_64")]

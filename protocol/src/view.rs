@@ -7,7 +7,6 @@
 use crate::{
     member::{AddressId, Interner, MemberId, MemberStateId},
     order::MemberOrder,
-    prefetch::prefetch,
 };
 
 /// The ID of a view snapshot taken for a push/pull sync. The store keeps the snapshot until it is
@@ -141,17 +140,6 @@ impl PlainTable {
     #[inline]
     pub fn get(&self, member: MemberId) -> Option<MemberStateId> {
         self.entries.get(member.index()).copied().filter(|b| *b != UNKNOWN)
-    }
-
-    /// Returns the address of the entries.
-    pub fn address(&self) -> usize {
-        self.entries.as_ptr().addr()
-    }
-
-    /// Prefetches a member's state.
-    #[inline]
-    pub fn prefetch(&self, member: MemberId) {
-        prefetch(&self.entries, member.index(), 1);
     }
 
     /// Sets a member's state. Passing `MemberStateId(u32::MAX)` removes the member.

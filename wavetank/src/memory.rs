@@ -26,7 +26,7 @@ pub use unmodeled::{Unmodeled, unmodeled};
 /// An idle node, including its slot, name and event queue entries. All `PER_` constants are in
 /// bytes.
 const PER_NODE: u64 = 1100;
-/// The record of a suspect at one observer: 20 bytes, spare capacity and its share of the views.
+/// The record of a suspect at one observer: 20 bytes, and spare capacity.
 const PER_SUSPICION: u64 = 44;
 /// A queued broadcast with its name.
 const PER_BROADCAST: u64 = 32;
@@ -87,12 +87,8 @@ pub fn plan_memory(plan: &Plan) -> Vec<MemoryPart> {
     let learned_pairs = joiners.saturating_mul(nodes);
     let broadcasts = failures.saturating_add(updates).saturating_add(learned_pairs);
     let changed_members = (failures.saturating_add(updates) / nodes.max(1)).saturating_add(joiners);
-    // Long queues make every node keep a plain view. `PER_SUSPICION` covers this for failures.
-    let is_plain = updates > failures && failures.saturating_add(updates) > nodes * nodes / 8;
-    let views = 1 + u64::from(plan.cluster.configs.iter().any(|config| config.serf.is_some()));
     let mut parts = vec![
         part("nodes", nodes, PER_NODE),
-        part("view entries", u64::from(is_plain) * views * nodes * nodes, 4),
         part("suspicions", failures, PER_SUSPICION),
         part("queued broadcasts", broadcasts, PER_BROADCAST),
         part("dead member records", failures, PER_DEATH),

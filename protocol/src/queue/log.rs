@@ -247,11 +247,6 @@ impl Log {
         self.bitmaps[bitmap.word(position / WORD)] |= 1 << (position % WORD);
     }
 
-    /// Returns the address of the messages.
-    pub fn address(&self) -> usize {
-        self.messages.as_ptr().addr()
-    }
-
     /// Returns the number of queued items.
     #[inline]
     pub fn len(&self) -> u32 {

@@ -409,14 +409,6 @@ impl BroadcastQueue {
         }
     }
 
-    /// Returns the address of the queued messages.
-    pub fn address(&self) -> usize {
-        match &self.items {
-            Items::Sorted(items) => items.as_ptr().addr(),
-            Items::Log(log) => log.address(),
-        }
-    }
-
     /// Returns the number of queued broadcasts.
     #[inline]
     pub fn len(&self) -> u32 {

@@ -6,6 +6,7 @@ use super::{
     timeouts::StageTimeout,
 };
 use crate::{
+    formulas,
     member::{Interner, MemberId, MemberState, MemberStateId, Status},
     message::{Message, MessageKind},
     prefetch::{self, prefetch_all},
@@ -76,11 +77,6 @@ impl Node {
     pub(super) fn prefetch_member(&self, member: MemberId) {
         self.non_alive.prefetch(member);
         self.queue.prefetch_member(member);
-    }
-
-    /// Returns the address of the node's broadcasts, to find the heap memory that nodes use.
-    pub fn heap_address(&self) -> usize {
-        self.queue.address()
     }
 
     /// Returns whether a suspicion may expire by `now`.
@@ -331,7 +327,8 @@ impl Node {
         }
         self.broadcast(env, BroadcastName::Member(s.member), message, Notify::None);
         let new = env.world.interner.intern_accepted(old, Status::Suspect, s.incarnation);
-        let stage = env.world.timeouts.first_stage(env.config, self.order.len());
+        let limits = formulas::suspicion_limits(env.config, self.order.len());
+        let stage = env.world.timeouts.first_stage(limits);
         self.non_alive.start_suspicion(&env.world.timeouts, env.now, s.member, from, stage);
         self.timers_dirty = true;
         self.non_alive_filter.insert(s.member);

@@ -42,7 +42,7 @@ pub(super) struct NonAliveMember {
 }
 
 impl TableValue for NonAliveMember {
-    const VACANT: Self = Self { accusers: [EVERYBODY; 2], stage: Stage(0), since_and_status: 0 };
+    const VACANT: Self = Self { accusers: [EVERYBODY; 2], stage: Stage::NONE, since_and_status: 0 };
 
     #[inline]
     fn is_vacant(&self) -> bool {
@@ -487,7 +487,7 @@ mod tests {
             let limits = formulas::suspicion_limits(&config, members);
             let mut rng = RngKeys::new(seed).stream(0);
             let (mut non_alive, mut timeouts) = (NonAliveMembers::default(), Timeouts::default());
-            let first = timeouts.first_stage(&config, members);
+            let first = timeouts.first_stage(limits);
             let mut plain: Vec<Plain> = Vec::new();
             let (mut now, mut expired) = (Time::ZERO, 0);
             for _ in 0..6000 {

@@ -7,16 +7,18 @@
 use rustc_hash::FxHashMap;
 
 use crate::{
-    config::Config,
     formulas::{self, SuspicionLimits},
     time::Nanos,
 };
 
 /// The index of a stage.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stage(pub(super) u32);
+pub(super) struct Stage(u32);
 
 impl Stage {
+    /// The placeholder stage for a member that is not suspect.
+    pub const NONE: Self = Self(0);
+
     /// Returns the stage after one more confirmation. Must not be called on the last stage.
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
@@ -48,23 +50,13 @@ impl StageTimeout {
 pub(super) struct Timeouts {
     stages: Vec<StageTimeout>,
     first_stages: FxHashMap<SuspicionLimits, Stage>,
-    /// The inputs and the result of the last call to [`Self::first_stage`].
-    last: Option<(([u32; 4], Nanos), Stage)>,
 }
 
 impl Timeouts {
-    /// Returns the initial stage for a suspicion that starts with `n` known members.
-    #[inline]
-    pub fn first_stage(&mut self, config: &Config, n: u32) -> Stage {
-        let expected = formulas::expected_confirmations(config, n);
-        let counts = [n, expected, config.suspicion_mult, config.suspicion_max_timeout_mult];
-        let inputs = (counts, config.probe_interval);
-        if let Some((_, stage)) = self.last.filter(|last| last.0 == inputs) {
-            return stage;
-        }
-        let limits = formulas::suspicion_limits(config, n);
-        let stage = *self.first_stages.entry(limits).or_insert_with(|| {
-            let first = Stage(self.stages.len() as u32);
+    /// Returns the initial stage for a suspicion with the given bounds.
+    pub fn first_stage(&mut self, limits: SuspicionLimits) -> Stage {
+        *self.first_stages.entry(limits).or_insert_with(|| {
+            let (first, expected) = (Stage(self.stages.len() as u32), limits.expected);
             self.stages.extend((0..=expected).map(|confirmations| {
                 let timeout = match confirmations {
                     0 => limits.longest(),
@@ -73,9 +65,7 @@ impl Timeouts {
                 StageTimeout { timeout, min: limits.min, confirmations, expected }
             }));
             first
-        });
-        self.last = Some((inputs, stage));
-        stage
+        })
     }
 
     /// Returns the timeout and confirmation counts for `stage`.

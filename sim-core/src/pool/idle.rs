@@ -192,7 +192,6 @@ impl Pool<'_> {
         if hot.awaiting_ack
             || hot.probe.next_other_timer <= now
             || member == hot.member
-            || self.views.is_expanded()
             || !baseline.is_unanimous()
             || !baseline.alive
         {

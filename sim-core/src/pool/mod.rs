@@ -48,14 +48,13 @@ use wavetank_protocol::{
     member::{AddressId, AttributesId, MemberId},
     message::{Envelope, Message},
     order::Permutation,
-    prefetch::HugeHeap,
     serf::{
         Status,
         event::MemberEvent,
         payloads::{MessageBodyId, Tags},
     },
     swim::{Env, Event, Input, Node, Source, World},
-    time::{MILLISECOND, SECOND},
+    time::MILLISECOND,
 };
 
 use crate::{
@@ -86,8 +85,6 @@ pub use real::{Dial, RealChange, RealOutput};
 
 /// Simulated time between view compactions.
 const COMPACTION_INTERVAL: Nanos = 100 * MILLISECOND;
-/// Number of queued broadcasts, about 10 MB of state, from which the heap moves to huge pages.
-const MIN_QUEUED_ON_HUGE_PAGES: u64 = 100_000;
 /// Number of events between two checks of the memory limit.
 const MEMORY_CHECK_INTERVAL: u32 = 32;
 /// Timer payload (low half) for the next wakeup of a node and its delegate.
@@ -171,9 +168,6 @@ pub struct Pool<'p> {
     next_sample: Time,
     /// Time of the next view compaction.
     next_compaction: Time,
-    huge_heap: HugeHeap,
-    /// The earliest time at which more of the heap moves to huge pages.
-    next_huge_pages: Time,
     pub(crate) views: Views,
     /// The slot of each member.
     pub(crate) slot_of: Vec<Slot>,
@@ -229,7 +223,8 @@ impl Pool<'_> {
                 self.sample_delegates(event.time);
             }
             if event.time >= self.next_compaction {
-                self.compact_views();
+                self.views.compact(Some(&self.world.interner));
+                self.kernel.delegates.compact();
                 self.next_compaction = event.time + COMPACTION_INTERVAL;
             }
             self.kernel.now = event.time;
@@ -256,31 +251,6 @@ impl Pool<'_> {
         }
         self.kernel.now = self.kernel.now.max(until);
         Pause::Reached
-    }
-
-    /// Chooses the most suitable storage for the views, and compacts it.
-    #[inline(never)]
-    fn compact_views(&mut self) {
-        let queued = self.kernel.metrics.levels.queued();
-        let slots = || Slot::all(self.nodes.len());
-        self.views.adapt(queued, slots().filter(|slot| self.nodes[slot.index()].is_some()));
-        self.views.compact(Some(&self.world.interner));
-        let has_serf =
-            |slot: &Slot| matches!(self.delegates.get(slot.index()), Some(Delegate::Serf(_)));
-        let serf_views = &mut self.kernel.delegates.serf.views;
-        serf_views.adapt(queued, slots().filter(has_serf));
-        serf_views.compact(None);
-        let is_large = queued >= MIN_QUEUED_ON_HUGE_PAGES && self.has_long_queues();
-        if is_large && self.kernel.now >= self.next_huge_pages {
-            self.next_huge_pages = self.kernel.now + SECOND;
-            let tables = self
-                .views
-                .heap_addresses()
-                .chain(self.kernel.delegates.serf.views.heap_addresses());
-            let queues = self.nodes.iter().flatten().map(Node::heap_address);
-            let delegates = self.delegates.iter().filter_map(Delegate::heap_address);
-            self.huge_heap.cover(tables.chain(queues).chain(delegates));
-        }
     }
 
     /// Returns a time before which the pool has no event.

@@ -12,7 +12,6 @@ use wavetank_protocol::{
     NEVER, Nanos, Time,
     member::{Attributes, AttributesId, Interner, MemberId, MemberState, Status},
     order::Permutation,
-    prefetch::advise_huge_pages,
     rng::{Rng, RngKeys, chacha},
     sizes::MeasuredLengths,
     swim::{ConvergedStart, Env, Identity, Node, ProcessStart, World},
@@ -79,7 +78,7 @@ pub fn empty_pool<'p>(
     let (plan, keys) = (&*owned_plan, RngKeys::new(seed));
     let slots = plan.cluster.slots();
     let mut interner = Interner::new(plan.cluster.address_bytes);
-    let mut hosts = vec_on_huge_pages(slots);
+    let mut hosts = Vec::with_capacity(slots as usize);
     // Members that start without a timeline event come first, datacenter by datacenter, so that the
     // members of a converged cluster are a range.
     let mut members = vec![MemberId(0); slots as usize];
@@ -141,7 +140,7 @@ pub fn empty_pool<'p>(
     let mut world: World<DelegateData> = World::new(interner, keys);
     world.sizes.share(&LENGTHS);
     world.delegates.serf.no_snapshots = serf::needs_no_snapshots(plan);
-    let mut nodes = vec_on_huge_pages(slots);
+    let mut nodes = Vec::with_capacity(slots as usize);
     nodes.resize_with(slots as usize, || None);
     Pool {
         seed,
@@ -151,8 +150,6 @@ pub fn empty_pool<'p>(
         nodes,
         delegates: (0..if has_delegates { slots } else { 0 }).map(|_| Delegate::None).collect(),
         next_sample: if has_delegates { Time::ZERO } else { NEVER },
-        huge_heap: wavetank_protocol::prefetch::HugeHeap::default(),
-        next_huge_pages: Time::ZERO,
         next_compaction: Time::ZERO,
         views,
         slot_of,
@@ -361,13 +358,6 @@ fn label_numbers(cluster: &Cluster, key: &str, least: usize) -> Vec<u16> {
     };
     let of_group = |group: &Group| std::iter::repeat_n(number(group), group.nodes as usize);
     cluster.groups.iter().flat_map(of_group).collect()
-}
-
-/// Creates an empty vector with capacity for `slots` elements, backed by huge pages if available.
-fn vec_on_huge_pages<T>(slots: u32) -> Vec<T> {
-    let list = Vec::with_capacity(slots as usize);
-    advise_huge_pages(&list);
-    list
 }
 
 /// Returns the period of a node's combined probe and gossip ticks, in nanoseconds: the LCM of

@@ -16,10 +16,6 @@
 //! (`private_tables`) until only a few members differ. The reference mode gives every node a
 //! permanent private table. It needs quadratic memory and produces the same digest.
 //!
-//! In a large outage, the views differ about most members, and finding a state among a member's
-//! columns takes several cache misses. All nodes then use private tables until the outage is over
-//! ([`Views::adapt`]).
-//!
 //! `node_view` implements a single node's view, and `push_pull` stores the member lists of
 //! in-flight push/pull syncs.
 
@@ -28,10 +24,12 @@ mod push_pull;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use fixedbitset::FixedBitSet;
 use wavetank_protocol::{
     member::{AddressId, Interner, MemberId, MemberState, MemberStateId, Status},
-    prefetch::{advise_huge_pages, prefetch},
+    prefetch::prefetch,
     view::PlainTable,
 };
 
@@ -48,12 +46,6 @@ const NO_COLUMN: u32 = u32::MAX;
 const TILE_COLUMNS: u32 = 64;
 /// A private table that differs from the baseline in at most this many members becomes a row.
 const MAX_ROW_DISTANCE: u32 = 64;
-/// All nodes get private tables once the average queue holds a broadcast for one in this many
-/// members, and return to rows at one in `SHARE_AT`.
-const EXPAND_AT: u64 = 8;
-const SHARE_AT: u64 = 128;
-/// Smaller clusters count as having this many pairs, so that a few updates cause no switch.
-const MIN_PAIRS: u64 = 64 * 64;
 /// Number of stale columns at which a tile's stale bits are cleared in one batch.
 const MIN_STALE: u32 = 16;
 
@@ -132,9 +124,6 @@ struct PrivateTable {
 pub struct Views {
     /// Whether every node has a permanent private table.
     always_private: bool,
-    /// Whether every node has a private table for now. If so, the baseline and the columns do not
-    /// change, and distances are not maintained.
-    is_expanded: bool,
     baseline: Vec<Baseline>,
     /// Members whose baseline still has the typical initial value and so needs no memory read:
     /// alive, with a state ID equal to the member ID and a name of the typical length.
@@ -151,9 +140,7 @@ pub struct Views {
     slots: usize,
     /// Columns available for reuse.
     free_columns: Vec<u32>,
-    /// The private tables, by slot. Empty until the first one is added.
-    private_tables: Vec<Option<PrivateTable>>,
-    private_count: u32,
+    private_tables: BTreeMap<Slot, PrivateTable>,
     /// Slots with a private table.
     has_private_table: FixedBitSet,
     /// Number of processes with a row.
@@ -175,13 +162,7 @@ impl Views {
     pub fn new(slots: u32, always_private: bool) -> Self {
         let slots = slots as usize;
         let has_private_table = FixedBitSet::with_capacity(slots);
-        Self {
-            always_private,
-            is_expanded: always_private,
-            slots,
-            has_private_table,
-            ..Self::default()
-        }
+        Self { always_private, slots, has_private_table, ..Self::default() }
     }
 
     /// Initializes the views of the slots in `holders` with the given states for members
@@ -201,9 +182,8 @@ impl Views {
             }
             return;
         }
-        self.baseline = Vec::with_capacity(states.len());
-        advise_huge_pages(&self.baseline);
-        self.baseline.extend(states.iter().map(|&state| Baseline::of(state, NO_COLUMN, interner)));
+        self.baseline =
+            states.iter().map(|&state| Baseline::of(state, NO_COLUMN, interner)).collect();
         self.known_members = states.len() as u32;
         self.row_count = holders.len() as u32;
         self.name_len = self.baseline.first().map_or(0, |baseline| baseline.name_len);
@@ -236,7 +216,7 @@ impl Views {
 
     /// Creates an empty view for a process that is starting on a slot.
     pub fn start(&mut self, slot: Slot) {
-        if self.known_members == 0 && !self.is_expanded {
+        if self.known_members == 0 && !self.always_private {
             self.row_count += 1;
         } else {
             self.add_private_table(slot, PlainTable::default());
@@ -248,72 +228,14 @@ impl Views {
     fn add_private_table(&mut self, slot: Slot, table: PlainTable) {
         self.has_private_table.insert(slot.index());
         let distance = self.known_members + table.member_count();
-        self.private_tables.resize_with(self.slots, || None);
-        let old = self.private_tables[slot.index()].replace(PrivateTable { table, distance });
-        self.private_count += u32::from(old.is_none());
-    }
-
-    /// Removes and returns a slot's private table, if it has one.
-    fn take_private_table(&mut self, slot: Slot) -> Option<PlainTable> {
-        let private = self.private_tables.get_mut(slot.index())?.take()?;
-        self.has_private_table.remove(slot.index());
-        self.private_count -= 1;
-        Some(private.table)
-    }
-
-    /// Returns a slot's private table, if it has one.
-    #[inline]
-    fn private_table(&self, slot: Slot) -> Option<&PlainTable> {
-        if !self.is_expanded && (self.private_count == 0 || self.has_row(slot)) {
-            return None;
-        }
-        Some(&self.private_tables.get(slot.index())?.as_ref()?.table)
-    }
-
-    /// Returns the slots that have a private table.
-    fn private_slots(&self) -> Vec<Slot> {
-        self.has_private_table.ones().take(self.private_count as usize).map(Slot::at).collect()
-    }
-
-    /// Chooses between rows and private tables for the `running` slots, whose queues hold `queued`
-    /// broadcasts in total. The tables are used only while they are smaller than these queues.
-    pub fn adapt(&mut self, queued: u64, running: impl Iterator<Item = Slot>) {
-        let members = self.baseline.len() as u32;
-        let pairs = (self.slots as u64 * u64::from(members)).max(MIN_PAIRS);
-        if !self.is_expanded && queued > pairs / EXPAND_AT {
-            for slot in running.filter(|&slot| self.has_row(slot)).collect::<Vec<_>>() {
-                let mut table = PlainTable::default();
-                // The first call allocates the whole table.
-                for member in (0..members).rev().map(MemberId) {
-                    table.set(member, self.state_id(slot, member));
-                }
-                self.stop(slot);
-                self.add_private_table(slot, table);
-            }
-            self.is_expanded = true;
-        } else if self.is_expanded && !self.always_private && queued <= pairs / SHARE_AT {
-            self.is_expanded = false;
-            for slot in self.private_slots() {
-                self.convert_to_row(slot);
-            }
-        }
-    }
-
-    /// Returns the addresses of the private tables.
-    pub fn heap_addresses(&self) -> impl Iterator<Item = usize> {
-        self.private_tables.iter().flatten().map(|private| private.table.address())
-    }
-
-    /// Returns whether every node has a private table for now.
-    #[inline]
-    pub fn is_expanded(&self) -> bool {
-        self.is_expanded
+        self.private_tables.insert(slot, PrivateTable { table, distance });
     }
 
     /// Drops the view of a stopping process.
     pub fn stop(&mut self, slot: Slot) {
         self.needs_compaction = true;
-        if self.take_private_table(slot).is_some() {
+        if self.private_tables.remove(&slot).is_some() {
+            self.has_private_table.remove(slot.index());
             return;
         }
         self.row_count -= 1;
@@ -355,15 +277,15 @@ impl Views {
     /// Returns a member's state in a slot's view, or [`UNKNOWN`].
     #[inline]
     fn state_id(&self, slot: Slot, member: MemberId) -> MemberStateId {
-        match self.private_table(slot) {
-            Some(table) => table.get(member).unwrap_or(UNKNOWN),
-            None => self.state_id_in_row(slot, member),
+        if !self.private_tables.is_empty() && !self.has_row(slot) {
+            return self.private_state_id(slot, member);
         }
+        self.state_id_with_bits(self.baseline(member), |column| self.has_bit(slot, column))
     }
 
     #[inline(never)]
-    fn state_id_in_row(&self, slot: Slot, member: MemberId) -> MemberStateId {
-        self.state_id_with_bits(self.baseline(member), |column| self.has_bit(slot, column))
+    fn private_state_id(&self, slot: Slot, member: MemberId) -> MemberStateId {
+        self.private_tables[&slot].table.get(member).unwrap_or(UNKNOWN)
     }
 
     /// Returns a row's state for this baseline's member. `has_bit` reports whether the row has a
@@ -424,9 +346,6 @@ impl Views {
     /// Hints that the row of a slot will be read soon.
     #[inline]
     pub fn prefetch(&self, slot: Slot) {
-        if self.is_expanded {
-            return prefetch(&self.private_tables, slot.index(), 1);
-        }
         let first = slot.index() * self.tiles_per_row;
         for word in (first..first + self.tiles_per_row).step_by(8) {
             prefetch(&self.words, word, 1);
@@ -442,22 +361,14 @@ impl Views {
     }
 
     /// Sets a member's state in a slot's view.
-    #[inline]
     pub fn set(&mut self, slot: Slot, member: MemberId, state: MemberStateId) {
         if self.baseline.len() <= member.index() {
             self.baseline.resize(member.index() + 1, Baseline::UNKNOWN);
         }
-        if self.is_expanded {
-            self.private_mut(slot).table.set(member, state);
-        } else {
-            self.set_against_baseline(slot, member, state);
-        }
-    }
-
-    fn set_against_baseline(&mut self, slot: Slot, member: MemberId, state: MemberStateId) {
         let baseline = self.baseline[member.index()];
         if !self.has_row(slot) {
-            let private = self.private_mut(slot);
+            let private =
+                self.private_tables.get_mut(&slot).expect("a slot with a private table has one");
             let old = private.table.get(member).unwrap_or(UNKNOWN);
             private.table.set(member, state);
             private.distance += u32::from(state != baseline.state);
@@ -487,11 +398,6 @@ impl Views {
             *holders += 1;
             self.needs_compaction |= *holders >= self.row_count;
         }
-    }
-
-    #[inline]
-    fn private_mut(&mut self, slot: Slot) -> &mut PrivateTable {
-        self.private_tables[slot.index()].as_mut().expect("the slot has a private table")
     }
 
     /// Returns the number of tiles. Each uses one word per slot.
@@ -528,7 +434,6 @@ impl Views {
         }
         let tiles_per_row = self.tiles_per_row + self.tiles_per_row / 2 + 1;
         let mut words = Vec::with_capacity(self.slots * tiles_per_row);
-        advise_huge_pages(&words);
         for slot in Slot::all(self.slots) {
             words.extend_from_slice(self.row(slot));
             words.resize((slot.index() + 1) * tiles_per_row, 0);
@@ -539,10 +444,9 @@ impl Views {
     /// Compacts the storage without changing any view. Promotes unanimous states to the baseline,
     /// frees unused columns, and converts private tables that are close to the baseline into rows.
     pub fn compact(&mut self, interner: Option<&Interner>) {
-        if self.is_expanded || !std::mem::take(&mut self.needs_compaction) {
+        if self.always_private || !std::mem::take(&mut self.needs_compaction) {
             return;
         }
-        let private_slots = self.private_slots();
         for id in 0..self.columns.len() as u32 {
             if self.tiles[(id / TILE_COLUMNS) as usize].live >> (id % TILE_COLUMNS) & 1 == 0 {
                 continue;
@@ -551,7 +455,7 @@ impl Views {
             if holders == 0 {
                 self.free_column(id);
             } else if holders == self.row_count {
-                self.merge_into_baseline(id, &private_slots, interner);
+                self.merge_into_baseline(id, interner);
             }
         }
         for t in 0..self.tiles.len() {
@@ -559,10 +463,12 @@ impl Views {
                 self.clear_stale(t);
             }
         }
-        for slot in private_slots {
-            if self.private_mut(slot).distance <= MAX_ROW_DISTANCE {
-                self.convert_to_row(slot);
-            }
+        let near = |(&slot, private): (&Slot, &PrivateTable)| {
+            (private.distance <= MAX_ROW_DISTANCE).then_some(slot)
+        };
+        let near: Vec<Slot> = self.private_tables.iter().filter_map(near).collect();
+        for slot in near {
+            self.convert_to_row(slot);
         }
     }
 
@@ -585,12 +491,7 @@ impl Views {
     }
 
     /// Promotes a column that is set in all rows to the baseline.
-    fn merge_into_baseline(
-        &mut self,
-        id: u32,
-        private_slots: &[Slot],
-        interner: Option<&Interner>,
-    ) {
+    fn merge_into_baseline(&mut self, id: u32, interner: Option<&Interner>) {
         // Member lists in flight refer to the baseline that is about to be replaced.
         self.keep_old_baseline(id);
         let Column { member, state, .. } = self.columns[id as usize];
@@ -601,8 +502,7 @@ impl Views {
         self.baseline[member.index()] = Baseline::of(state, first, interner);
         self.known_members += u32::from(old == UNKNOWN);
         self.known_members -= u32::from(state == UNKNOWN);
-        for &slot in private_slots {
-            let private = self.private_mut(slot);
+        for private in self.private_tables.values_mut() {
             let own = private.table.get(member).unwrap_or(UNKNOWN);
             private.distance += u32::from(own != state);
             private.distance -= u32::from(own != old);
@@ -618,9 +518,10 @@ impl Views {
         each_column(t, stale, |column| self.free_columns.push(column));
     }
 
-    /// Converts a private table into a row.
+    /// Converts a private table that is close to the baseline into a row.
     fn convert_to_row(&mut self, slot: Slot) {
-        let Some(table) = self.take_private_table(slot) else { return };
+        let Some(PrivateTable { table, .. }) = self.private_tables.remove(&slot) else { return };
+        self.has_private_table.remove(slot.index());
         self.row_count += 1;
         let differs = |m: &u32| {
             table.get(MemberId(*m)).unwrap_or(UNKNOWN) != self.baseline[*m as usize].state
@@ -634,8 +535,8 @@ impl Views {
 
     /// Returns the number of members in a slot's view.
     fn known_count(&self, slot: Slot) -> u32 {
-        if let Some(table) = self.private_table(slot) {
-            return table.member_count();
+        if !self.has_row(slot) {
+            return self.private_tables[&slot].table.member_count();
         }
         let mut known = self.known_members;
         for (t, (tile, word)) in self.tiles.iter().zip(self.row(slot)).enumerate() {

@@ -24,10 +24,7 @@ impl View for NodeView<'_> {
 
     #[inline]
     fn prefetch(&self, member: MemberId) {
-        match self.views.private_table(self.slot) {
-            Some(table) => table.prefetch(member),
-            None => self.views.prefetch_member(member),
-        }
+        self.views.prefetch_member(member);
     }
 
     /// Skips the lookup while address IDs equal member IDs, which saves one cache miss per gossip

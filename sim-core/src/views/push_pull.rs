@@ -97,9 +97,8 @@ impl Views {
         order: &MemberOrder,
     ) -> PushPullStateId {
         let id = self.reserve_state();
-        let private_table = self.private_table(slot).cloned();
         let state = &mut self.push_pull_states[id as usize];
-        state.private_table = private_table;
+        state.private_table = self.private_tables.get(&slot).map(|own| own.table.clone());
         if state.private_table.is_none() {
             let row = &self.words[slot.index() * self.tiles_per_row..];
             state.row.extend(self.tiles.iter().zip(row).map(|(tile, word)| word & tile.live));

@@ -120,13 +120,6 @@ fn views_agree_with_tables() {
                     }
                 }
                 24..30 => stores.views.iter_mut().for_each(|views| views.compact(Some(&interner))),
-                30 => {
-                    // Switch to private tables for about a quarter of the steps.
-                    let queued = if rng.below(4) == 0 { u64::MAX } else { 0 };
-                    let running = || Slot::all(runs.len()).filter(|slot| runs[slot.index()]);
-                    stores.views.iter_mut().for_each(|views| views.adapt(queued, running()));
-                    assert_eq!(stores.views[0].is_expanded(), queued > 0);
-                }
                 _ => {
                     let state = MemberStateId(member.0 + 1000 * (1 + rng.below(states_per_member)));
                     stores.each(slot, |_, view| view.set(member, state));

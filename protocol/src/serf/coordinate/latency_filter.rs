@@ -2,13 +2,13 @@
 //! (`coordinate/client.go: latencyFilter`; serf 10.3).
 //!
 //! The number of filters is quadratic in the cluster size, and every probe reads one that is not in
-//! the CPU cache. Clusters of up to [`MAX_MATRIX_MEMBERS`] members use a single matrix, backed by
-//! huge pages to avoid TLB misses. In a larger cluster or a short run, a node probes only a few of
-//! the members, so each node uses a hash table instead.
+//! the CPU cache. Clusters of up to [`MAX_MATRIX_MEMBERS`] members use a single matrix. In a
+//! larger cluster or a short run, a node probes only a few of the members, so each node uses a hash
+//! table instead.
 
 use crate::{
     member::MemberId,
-    prefetch::{advise_huge_pages, prefetch},
+    prefetch::prefetch,
     table::{Table, TableValue},
 };
 
@@ -80,7 +80,6 @@ impl LatencyFilters {
     pub(super) fn new(members: u32) -> Self {
         let matrix_members = members as usize;
         let matrix = vec![0; matrix_members * matrix_members];
-        advise_huge_pages(&matrix);
         Self { matrix_members, matrix, tables: Vec::new() }
     }
 

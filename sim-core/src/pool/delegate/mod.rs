@@ -56,15 +56,6 @@ pub enum Delegate {
 }
 
 impl Delegate {
-    /// Returns the address of the delegate's state, if there is one.
-    pub fn heap_address(&self) -> Option<usize> {
-        match self {
-            Self::None => None,
-            Self::Serf(serf) => Some((&raw const **serf).addr()),
-            Self::App(app) => Some((&raw const **app).addr()),
-        }
-    }
-
     /// Creates the delegate for a non-Serf node from its application, if any. `converged` is set if
     /// the node starts in a converged cluster.
     fn app(
@@ -322,6 +313,11 @@ impl DelegateStores {
     pub fn new(plan: &Plan, modes: ReferenceModes, keys: RngKeys, is_watched: bool) -> Self {
         let serf = serf::Stores::new(plan, modes, keys, is_watched);
         Self { serf, app: Vec::new(), changed_instances: Vec::new() }
+    }
+
+    /// Compacts the data shared between nodes.
+    pub fn compact(&mut self) {
+        self.serf.views.compact(None);
     }
 
     /// Applies deferred coordinate updates.

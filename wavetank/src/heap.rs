@@ -78,9 +78,18 @@ fn request_huge_pages(block: *mut u8, size: usize) {
     #[cfg(target_env = "gnu")]
     {
         static PAD: std::sync::Once = std::sync::Once::new();
-        // SAFETY: `mallopt` is not thread-safe, so it runs on the first allocation, which precedes
-        // the start of any other thread.
-        PAD.call_once(|| _ = unsafe { libc::mallopt(libc::M_TOP_PAD, AHEAD as i32) });
+        PAD.call_once(|| {
+            let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+            // SAFETY: `limit` is valid for writes. `mallopt` is not thread-safe, but the first
+            // allocation precedes the start of any other thread.
+            unsafe {
+                libc::getrlimit(libc::RLIMIT_AS, &raw mut limit);
+                // Memory that is mapped in advance counts toward `ulimit -v`.
+                if limit.rlim_cur == libc::RLIM_INFINITY {
+                    libc::mallopt(libc::M_TOP_PAD, AHEAD as i32);
+                }
+            }
+        });
     }
     if held() >= MIN_HELD {
         let start = block.map_addr(|address| address & !(ALIGNMENT - 1));
